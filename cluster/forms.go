@@ -11,7 +11,7 @@ import (
 
 // Forms is the newest form of what is stored that this program reads. A newer form is written only when every peer's record
 // has its number, and who does not know it cannot join from then on.
-const Forms = TunnelledClients
+const Forms = PlannedRestarts
 
 const (
 	// EncryptedSecrets is the form in which Secrets may be encrypted.
@@ -27,6 +27,8 @@ const (
 	MirroredProbes = 5
 	// TunnelledClients is the form from which a peer has the tunnel for published ports. It is never required.
 	TunnelledClients = 6
+	// PlannedRestarts is the form from which a leader waits for the longer lease of a restart. It is never required.
+	PlannedRestarts = 7
 )
 
 // formsKey has the number of the newest form that is, or is about to be, written.

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -44,6 +45,7 @@ type transport struct {
 	closed  chan struct{}
 	once    sync.Once
 	wg      sync.WaitGroup
+	last    atomic.Pointer[time.Time] // when a packet came; nil: none has
 }
 
 // links are the connections that peers keep; [Port].
@@ -106,10 +108,20 @@ func (t *transport) receive() {
 
 // packet hands on one that came.
 func (t *transport) packet(b []byte, from net.Addr) {
+	now := time.Now()
+	t.last.Store(&now)
 	select {
-	case t.packets <- &memberlist.Packet{Buf: b, From: from, Timestamp: time.Now()}:
+	case t.packets <- &memberlist.Packet{Buf: b, From: from, Timestamp: now}:
 	case <-t.closed:
 	}
+}
+
+// Silence is how long ago the last packet of gossip came from any peer; 0 if none ever has.
+func (m *Members) Silence() time.Duration {
+	if t := m.currentWay(); t != nil && t.last.Load() != nil {
+		return time.Since(*t.last.Load())
+	}
+	return 0
 }
 
 // stream hands on a connection that was made to here.

@@ -42,6 +42,8 @@ type Member struct {
 	Yielding bool
 	// Recovering: it was unfit a moment ago, and gets no new pods yet.
 	Recovering bool
+	// Restarting: it is not Alive only because its daemon restarts, as it has announced. Its pods run on.
+	Restarting bool
 }
 
 // Members is who belongs to the cluster and who of them lives.

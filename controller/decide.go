@@ -69,7 +69,8 @@ func decide(nodes []*corev1.Node, members map[string]Member, t tenure, now time.
 		case !known:
 			// What a minority does not know of may well be a peer that the majority took in.
 			verdicts[node.Name] = verdict{remove: majority}
-		case member.Liveness == Alive:
+		case member.Liveness == Alive,
+			member.Restarting && status(node.Status.Conditions, corev1.NodeReady) != corev1.ConditionUnknown:
 			verdicts[node.Name] = retaint(node, ofLiving(node, member, refuge, now), now)
 		case member.Liveness == Unknown && now.Sub(t.began) < t.settle, !majority:
 			// Wait and see.
@@ -106,7 +107,7 @@ func mostVotersLive(members map[string]Member) bool {
 func ofLiving(node *corev1.Node, m Member, refuge bool, now time.Time) []corev1.Taint {
 	taints := wanted(node.Spec.Unschedulable, node.Status.Conditions)
 	closed := corev1.Taint{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoSchedule}
-	if m.Recovering && !slices.Contains(taints, closed) {
+	if (m.Recovering || m.Restarting) && !slices.Contains(taints, closed) {
 		taints = append(taints, closed)
 	}
 	spared := m.Recovering || lostLately(node, now)

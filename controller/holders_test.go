@@ -93,9 +93,11 @@ func fencedPods() []*corev1.Pod {
 }
 
 func newWorld(seed uint64) *world {
-	w := &world{seed: seed, began: time.Now(), cut: map[[2]*machine]bool{}, state: &state{pods: map[string]*corev1.Pod{}, volumes: map[string]*corev1.PersistentVolume{}}}
+	w := &world{seed: seed, began: time.Now(), cut: map[[2]*machine]bool{}, state: &state{restarts: map[string]int{},
+		pods: map[string]*corev1.Pod{}, volumes: map[string]*corev1.PersistentVolume{}}}
 	for i := range 3 {
-		m := &machine{world: w, name: fmt.Sprintf("h%d", i+1), barred: map[string]bool{}, running: map[string]*hold{}}
+		m := &machine{world: w, name: fmt.Sprintf("h%d", i+1), barred: map[string]bool{}, frozen: map[string]bool{},
+			running: map[string]*hold{}}
 		m.rate, m.booted = 0.9+float64(w.chance("clock"+m.name, 201))/1000, time.Duration(1+w.chance("boot"+m.name, int(time.Hour)))
 		w.tell("%s: has a clock that runs %.3f s in a second", m.name, m.rate)
 		w.machines = append(w.machines, m)
@@ -215,7 +217,7 @@ func (w *world) suffer(fate *rand.Rand, d time.Duration) {
 	w.chaos = true
 	w.mu.Unlock()
 	for until := time.Now().Add(d); time.Now().Before(until); time.Sleep(time.Duration(fate.IntN(int(8 * time.Second)))) {
-		m, long, what := w.machines[fate.IntN(3)], time.Duration(fate.IntN(int(30*time.Second))), fate.IntN(10)
+		m, long, what := w.machines[fate.IntN(3)], time.Duration(fate.IntN(int(30*time.Second))), fate.IntN(11)
 		w.mu.Lock()
 		daemon, guard := m.daemon, m.guard
 		both := daemon.runs() && guard.runs()
@@ -241,6 +243,8 @@ func (w *world) suffer(fate *rand.Rand, d time.Duration) {
 			w.cable(m, w.machines, one, !one)
 		case what == 7:
 			w.cable(m, w.machines[fate.IntN(3):][:1], fate.IntN(2) == 0, fate.IntN(2) == 0)
+		case what == 10 && both:
+			m.restartInOrder(4 * long)
 		case what == 9:
 			m.failDisk()
 		case what == 8:
@@ -260,6 +264,7 @@ func (w *world) heal() {
 	w.tell("all lines work")
 	w.mu.Unlock()
 	time.Sleep(30 * time.Second)
+	time.Sleep(time.Until(w.restarted))
 }
 
 // lose has a machine work no more, as the others see it.

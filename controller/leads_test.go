@@ -100,6 +100,11 @@ func (m *machine) inquire(ctx context.Context, grants *fence.Grants, term int) {
 func (m *machine) lead(ctx context.Context, term int) {
 	m.daemon.step("begin the term")
 	grants := fence.NewGrants(func(ctx context.Context) error { return m.sync(ctx, term) }, m.clock)
+	grants.Restarting = func(peer string) bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.peer.seen.restarts[peer] != 0
+	}
 	go m.inquire(ctx, grants, term)
 	m.mu.Lock()
 	m.grants = grants

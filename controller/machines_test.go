@@ -32,7 +32,8 @@ type world struct {
 	doubts       []doubt
 	holds        []*hold
 	story        []string
-	removed      *machine // from the cluster; nil: none
+	removed      *machine  // from the cluster; nil: none
+	restarted    time.Time // when the last planned restart is over; the test's own
 	failed, over bool
 }
 
@@ -144,6 +145,7 @@ type machine struct {
 	fault                 fitness.Fault // as it gossips it
 	order                 *fence.Order
 	barred                map[string]bool  // groups in which nothing begins any more
+	frozen                map[string]bool  // groups that are paused
 	groups                int              // that there were
 	running               map[string]*hold // by group
 	peer                                   // what the daemon knows
@@ -229,6 +231,30 @@ func (s view) Kill(group string) (int, error) {
 	return 1, nil
 }
 
+func (s view) Pause(group string) error {
+	s.by.step("pause")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if h := s.running[group]; h != nil && !s.frozen[group] {
+		s.holds = slices.DeleteFunc(s.holds, func(other *hold) bool { return other == h })
+		s.tell("%s: %s is paused by the %s", s.name, h.pod.Name, s.by.name)
+	}
+	s.frozen[group] = true
+	return nil
+}
+
+func (s view) Resume(group string, until time.Duration) error {
+	s.by.step("resume")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.frozen[group] && s.uptime() < until {
+		if delete(s.frozen, group); s.running[group] != nil && !s.barred[group] {
+			s.run(s.running[group])
+		}
+	}
+	return nil
+}
+
 // start has the engine run a pod's containers, however long that takes.
 func (m *machine) start(pod *corev1.Pod, group string, engine *process) error {
 	engine.step("start" + pod.Name)
@@ -244,8 +270,15 @@ func (m *machine) start(pod *corev1.Pod, group string, engine *process) error {
 	for _, v := range pod.Spec.Volumes {
 		h.keys = append(h.keys, "volume "+v.PersistentVolumeClaim.ClaimName)
 	}
-	m.running[group] = h
-	m.tell("%s: %s runs", m.name, pod.Name)
+	if m.running[group] = h; !m.frozen[group] {
+		m.run(h)
+	}
+	return nil
+}
+
+// run notes that a pod starts, or is resumed. Called with mu.
+func (m *machine) run(h *hold) {
+	m.tell("%s: %s runs", m.name, h.pod.Name)
 	for _, other := range m.holds {
 		for _, key := range h.keys {
 			if other.on != m && slices.Contains(other.keys, key) && !m.failed {
@@ -255,7 +288,6 @@ func (m *machine) start(pod *corev1.Pod, group string, engine *process) error {
 		}
 	}
 	m.holds = append(m.holds, h)
-	return nil
 }
 
 // end notes that nothing of a pod runs any more.

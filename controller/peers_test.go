@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -21,6 +23,7 @@ type state struct {
 	revision int
 	pods     map[string]*corev1.Pod
 	volumes  map[string]*corev1.PersistentVolume
+	restarts map[string]int // by peer: the revision of its record
 }
 
 // peer is what a daemon knows, and the little of Raft that matters here: a majority has confirmed each write,
@@ -40,6 +43,7 @@ type peer struct {
 	dead      map[string]bool        // as it says
 	leaving   map[string]bool        // volumes that are being moved
 	lease     *fence.Lease
+	endLease  func()
 	busy      map[string]bool   // by UID
 	sandboxes map[string]string // their groups, by UID
 	turns     map[string]int    // in which pods were confirmed
@@ -83,7 +87,7 @@ func (m *machine) commit(change func(*state) error) error {
 		m.doubts = append(m.doubts, doubt{yes, change})
 		return errNoQuorum
 	}
-	next := &state{m.state.revision + 1, maps.Clone(m.state.pods), maps.Clone(m.state.volumes)}
+	next := &state{m.state.revision + 1, maps.Clone(m.state.pods), maps.Clone(m.state.volumes), maps.Clone(m.state.restarts)}
 	if err := change(next); err != nil {
 		return err
 	}
@@ -190,21 +194,28 @@ func (m *machine) boot() {
 		Pods: func() fence.Pods {
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			pods := fence.Pods{Known: time.Since(began) > time.Second}
+			pods := fence.Pods{Known: time.Since(began) > time.Second, Pausable: map[string]string{}}
 			for _, pod := range m.peer.seen.pods {
 				pods.Any = pods.Any || pod.Spec.NodeName == m.name
 			}
 			for _, group := range slices.Sorted(maps.Values(m.sandboxes)) {
 				if pods.Any = true; !m.barred[group] { // else all in it is dead
 					pods.Groups = append(pods.Groups, group)
+					if uid, _, _ := strings.Cut(group, "/"); !strings.HasPrefix(uid, "photos") || m.seed%2 == 0 {
+						pods.Pausable[group] = uid
+					}
 				}
 			}
 			return pods
 		},
+		Owns: m.owns, Silence: m.silence, Restarts: restarts{m, began},
 		Changed: func() {}, Machine: view{m, daemon}, Log: m.logger(),
 	})
 	m.lease = lease
-	go func() { _ = lease.Run(daemon.ctx) }() // nil
+	leasing, stop := context.WithCancel(daemon.ctx)
+	var running sync.WaitGroup
+	running.Go(func() { _ = lease.Run(leasing) }) // nil
+	m.endLease = func() { stop(); running.Wait() }
 	go m.runRaft(daemon)
 	go m.runFitness(daemon, lease)
 	go m.runAgent(daemon, m.peer.seen)
@@ -302,7 +313,7 @@ func (m *machine) elect(daemon *process, now time.Time) {
 			_ = m.commit(d.change) // it may be impossible now
 		}
 	}
-	m.doubts = nil
+	m.doubts, m.peer.seen = nil, m.state // a leader applies its log before its work begins
 	m.heartbeat(now)
 	ctx, end := context.WithCancel(daemon.ctx)
 	m.endTerm = end

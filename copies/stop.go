@@ -22,6 +22,13 @@ func (c *Copier) Leasable(ctx context.Context) error {
 	})
 }
 
+// Synced tells whether the copier has caught up with the records since it started.
+func (c *Copier) Synced() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.state.records.synced
+}
+
 // LeasableFor is [lifecycle.LeasableFor] now.
 func (c *Copier) LeasableFor() time.Duration {
 	c.mu.Lock()

@@ -57,6 +57,9 @@ func TestGrants(t *testing.T) {
 	g.Give("a")
 	renew("a", time.Minute, nil)
 	take("a", time.Minute+Wait-1, false)
+	g.Restarting = func(peer string) bool { return peer == "a" }
+	take("a", time.Minute+RestartWait-1, false)
+	take("a", time.Minute+RestartWait, true)
 }
 
 // sleeper is a control group as far as the guard can tell, with one process.

@@ -10,6 +10,10 @@ import (
 
 // Grants is what a leader knows of leases, for one term. Its methods may be called concurrently.
 type Grants struct {
+	// Restarting tells whether the state has recorded that a peer's lease may last for [RestartTime]. It must not block,
+	// and is set before any method is called. nil: never.
+	Restarting func(peer string) bool
+
 	confirm func(context.Context) error
 	clock   func() time.Time
 
@@ -52,7 +56,11 @@ func (g *Grants) Take(peer string) (free bool, in time.Duration) {
 	if at, ok := g.renewed[peer]; ok {
 		last = at
 	}
-	if in = last.Add(Wait).Sub(g.clock()); in > 0 {
+	wait := Wait
+	if g.Restarting != nil && g.Restarting(peer) {
+		wait = RestartWait
+	}
+	if in = last.Add(wait).Sub(g.clock()); in > 0 {
 		return false, in
 	}
 	g.taken[peer] = true

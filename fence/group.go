@@ -48,17 +48,30 @@ func (System) Kill(group string) (left int, err error) {
 		}
 		return nil
 	})
-	return left, err
+	if err != nil {
+		return left, err
+	}
+	// With version 1 of control groups, a frozen process dies only when it is thawed.
+	return left, unlessGone(freezerOf(group).set(false))
 }
 
 // bar lets no new processes begin in a control group and below; those that are there stay. A group that is gone,
 // or of a kernel that does not count, is left alone.
 func bar(group string) error {
-	file, err := os.OpenFile(filepath.Join(group, "pids.max"), os.O_WRONLY|os.O_TRUNC, 0)
-	if err == nil {
-		_, err = file.WriteString("0")
-		err = errors.Join(err, file.Close())
+	return unlessGone(setControl(filepath.Join(group, "pids.max"), "0"))
+}
+
+// setControl writes a file of a control group.
+func setControl(path, value string) error {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0)
+	if err != nil {
+		return err
 	}
+	_, err = file.WriteString(value)
+	return errors.Join(err, file.Close())
+}
+
+func unlessGone(err error) error {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENODEV) {
 		return nil
 	}

@@ -5,11 +5,20 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
 	"time"
 )
 
-// killPause is between two looks at groups that are to be dead: something may be starting there.
-const killPause = 100 * time.Millisecond
+const (
+	// stopAgain is between two looks at groups that are to be stopped: something may be starting there.
+	stopAgain = 100 * time.Millisecond
+	// readAgain is the longest that an order goes unread. An ordinary lease shortens that of a restart.
+	readAgain = Time / 2
+)
 
 // Guard is the process that watches over the order in dir when the daemon does not. It returns when there is
 // no order any more, or if another guard is there.
@@ -20,6 +29,7 @@ func Guard(dir string, log *slog.Logger) error {
 		return err
 	}
 	defer lock.Close()
+	endOtherGuards(dir, log)
 	dog := &watchdog{}
 	if err := Watch(context.Background(), &watched{Machine: s, dog: dog, log: log}, log); err != nil {
 		return err // the watchdog runs on, for the next guard
@@ -27,11 +37,26 @@ func Guard(dir string, log *slog.Logger) error {
 	return dog.disarm()
 }
 
-// Watch kills the groups of the machine's order when their time is up, and goes on to do so until it is
+// endOtherGuards ends the guard of an earlier version, which would kill the pods that this one pauses.
+func endOtherGuards(dir string, log *slog.Logger) {
+	commands, _ := filepath.Glob("/proc/[0-9]*/cmdline") // the pattern is valid
+	for _, path := range commands {
+		command, _ := os.ReadFile(path) // it may have ended
+		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(path)))
+		if _, args, _ := strings.Cut(string(command), "\x00"); err != nil || pid == os.Getpid() || args != "guard\x00"+dir+"\x00" {
+			continue
+		}
+		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
+			log.Warn("an earlier guard runs on, and kills pods where they could be paused", "pid", pid, "err", err)
+		}
+	}
+}
+
+// Watch stops the groups of the machine's order when their time is up, and goes on to do so until it is
 // extended. It returns when there is no order any more, or ctx ends. The guard and the daemon both do it, so
 // that either may stand still.
 func Watch(ctx context.Context, m Machine, log *slog.Logger) error {
-	for killed := false; ctx.Err() == nil; {
+	for stopped := false; ctx.Err() == nil; {
 		o, err := m.Order()
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -39,26 +64,48 @@ func Watch(ctx context.Context, m Machine, log *slog.Logger) error {
 		if err != nil {
 			return err // the daemon starts another guard
 		}
-		if o.Until > m.Uptime() {
-			killed = false
-			if err := m.Sleep(ctx, o.Until); err != nil {
-				return err
+		now := m.Uptime()
+		wake, expired := min(o.Until, now+readAgain), now >= o.Until
+		if expired {
+			if err := stop(m, o); err != nil {
+				log.Error("stop pods", "err", err)
 			}
-			continue
+			if !stopped && len(o.Groups) > 0 {
+				log.Warn("the lease of this peer has expired: pods that must not run twice are stopped",
+					"paused", len(o.Pausable), "killed", len(o.Groups)-len(o.Pausable))
+			}
+			wake = m.Uptime() + stopAgain
 		}
-		for _, group := range o.Groups {
-			left, err := m.Kill(group)
-			if left > 0 && !killed {
-				log.Warn("the lease of this peer has expired: pods that must not run twice are killed", "group", group)
-			}
-			if err != nil {
-				log.Error("kill pods", "group", group, "err", err)
-			}
-		}
-		killed = true
-		if err := m.Sleep(ctx, m.Uptime()+killPause); err != nil {
+		stopped = expired
+		if err := m.Sleep(ctx, wake); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// stop pauses the groups of an order, and kills those that may not or cannot be paused.
+func stop(m Machine, o Order) (err error) {
+	for _, group := range o.Groups {
+		if o.Pausable[group] == "" || pauserOf(m).Pause(group) != nil {
+			_, unkilled := m.Kill(group)
+			err = errors.Join(err, unkilled)
+		}
+	}
+	return err
+}
+
+func pauserOf(m Machine) Pauser {
+	switch m := m.(type) {
+	case Pauser:
+		return m
+	case *watched:
+		return pauserOf(m.Machine)
+	}
+	return noPauser{}
+}
+
+type noPauser struct{}
+
+func (noPauser) Pause(string) error                 { return errors.ErrUnsupported }
+func (noPauser) Resume(string, time.Duration) error { return nil }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -13,7 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
 )
 
-// Config is what a [Lease] needs; all fields are required.
+// Config is what a [Lease] needs.
 type Config struct {
 	// Renew asks the leader, whose answer is that of [Grants.Renew].
 	Renew func(ctx context.Context) error
@@ -21,11 +22,18 @@ type Config struct {
 	Sync func(ctx context.Context) error
 	// Pods are those that need the lease. It must not block.
 	Pods func() Pods
-	// Changed is told that Held or Guards may answer otherwise. It must not block.
+	// Changed is told that Held, Guards or Paused may answer otherwise. It must not block.
 	Changed func()
 	// Machine is where the pods run.
 	Machine Machine
 	Log     *slog.Logger
+
+	// Owns tells, after Sync, whether a pod of [Pods.Pausable] may go on here. It is required if there are such pods.
+	Owns func(ctx context.Context, pod string) (bool, error)
+	// Silence is for how long no other peer has been heard; 0 if they cannot replace this one. nil: always 0.
+	Silence func() time.Duration
+	// Restarts is required for [Lease.Restart].
+	Restarts Restarts
 }
 
 // Pods are those of a peer that must not run twice.
@@ -33,6 +41,8 @@ type Pods struct {
 	Known  bool     // false: not yet after a start, or no longer at the end
 	Any    bool     // there are some, running or not
 	Groups []string // the control groups of those that run, in any order
+	// Pausable are the groups that are paused rather than killed, each with a name of its pod that is not empty.
+	Pausable map[string]string
 }
 
 // Lease is a peer's permission to run pods that must not run twice. Its methods may be called concurrently.
@@ -43,11 +53,13 @@ type Lease struct {
 	mu      sync.Mutex
 	until   time.Duration // as Machine.Uptime
 	vouched time.Duration // [Order.Vouched] of the daemon before
-	guarded []string      // groups that the guard kills
+	guarded []string      // groups that the guard stops
 	turn    int           // how often it was had anew
 	held    bool          // as it was told last
 	wanted  bool          // there are pods that need it
 	err     error         // of the last renewal
+	order   Order         // as the guard has it; only Run writes it
+	pause   pauseState
 
 	unsynced bool // the last Sync has failed; Run's alone
 }
@@ -91,7 +103,7 @@ func (l *Lease) Expired() bool {
 	return l.wanted && now >= l.until && (l.until > 0 || l.err != nil)
 }
 
-// Guards tells whether the guard kills a control group when the lease ends.
+// Guards tells whether the guard stops a control group when the lease ends.
 func (l *Lease) Guards(group string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,13 +120,11 @@ func (l *Lease) Wanted() {
 
 // Run renews the lease while there are pods that need it, until ctx ends. The guard goes on with what it was told last.
 func (l *Lease) Run(ctx context.Context) error {
-	told, watched := make(chan struct{}, 1), make(chan struct{})
+	told := make(chan struct{}, 1)
 	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		defer close(watched)
-		l.watch(ctx, told)
-	}()
-	defer func() { cancel(); <-watched }()
+	var watching sync.WaitGroup
+	defer func() { cancel(); watching.Wait() }()
+	watching.Go(func() { l.watch(ctx, told) })
 
 	last, err := l.cfg.Machine.Order()
 	switch {
@@ -124,7 +134,7 @@ func (l *Lease) Run(ctx context.Context) error {
 		l.cfg.Log.Warn("what the daemon before has told the guard is not readable", "err", err)
 	}
 	l.mu.Lock()
-	l.until, l.vouched = last.Lease, last.Vouched // they are this one's
+	l.until, l.vouched, l.order = last.Lease, last.Vouched, last // they are this one's
 	l.mu.Unlock()
 	var grace time.Duration // until when pods run that began without a lease; 0: there were none
 	if last.Lease == 0 {
@@ -140,20 +150,14 @@ func (l *Lease) Run(ctx context.Context) error {
 		case <-l.wake:
 		case <-timer.C:
 		}
-		pods := l.cfg.Pods()
-		if !pods.Known {
-			pods.Any, pods.Groups = len(last.Groups) > 0, last.Groups
-		}
-		last.Groups = pods.Groups
+		pods := l.pods()
 		l.mu.Lock()
 		if l.wanted = pods.Any; !l.wanted {
 			l.err = nil
 		}
 		l.mu.Unlock()
 		if !pods.Any {
-			if err := l.cfg.Machine.Dismiss(); err != nil {
-				l.cfg.Log.Warn("the guard of leases goes on with nothing to guard", "err", err)
-			}
+			l.dismiss(ctx)
 			timer.Reset(tick.Next(every)) // pods that run come to need it when a peer joins, or their claim changes
 			continue
 		}
@@ -161,7 +165,7 @@ func (l *Lease) Run(ctx context.Context) error {
 		if grace == 0 {
 			grace = l.cfg.Machine.Uptime() + Time
 		}
-		guarded, err := l.renew(ctx, slices.Sorted(slices.Values(pods.Groups)), grace)
+		guarded, err := l.renew(ctx, pods, grace)
 		l.mu.Lock()
 		l.err = err
 		l.mu.Unlock()
@@ -177,12 +181,48 @@ func (l *Lease) Run(ctx context.Context) error {
 		default:
 		}
 		l.tell(guarded)
-		if _, held := l.Held(); held && err != nil {
+		if err == nil {
+			l.endRestart(ctx)
+		}
+		if _, held := l.Held(); err != nil && (held || len(pods.Pausable) > 0) {
 			timer.Reset(every / 8) // there may be another leader, or another way to it, at any moment
 		} else {
 			timer.Reset(every)
 		}
 	}
+}
+
+// pods are those for the next order. A paused one stays in it until it is resumed or killed, whatever the agent knows.
+func (l *Lease) pods() Pods {
+	pods, last := l.cfg.Pods(), l.order
+	if !pods.Known {
+		return Pods{Any: len(last.Groups) > 0, Groups: last.Groups, Pausable: last.Pausable}
+	}
+	groups, pausable := slices.Clone(pods.Groups), map[string]string{}
+	maps.Copy(pausable, pods.Pausable)
+	for group, pod := range last.Pausable {
+		if !slices.Contains(groups, group) && l.lapsed() {
+			groups, pausable[group], pods.Any = append(groups, group), pod, true
+		}
+	}
+	slices.Sort(groups)
+	return Pods{Known: true, Any: pods.Any, Groups: groups, Pausable: pausable}
+}
+
+// dismiss ends the guard.
+func (l *Lease) dismiss(ctx context.Context) {
+	if err := errors.Join(l.release(nil), l.cfg.Machine.Dismiss()); err != nil {
+		l.cfg.Log.Warn("the guard of leases goes on with nothing to guard", "err", err)
+		return
+	}
+	now := l.cfg.Machine.Uptime()
+	l.mu.Lock()
+	if l.order.Restart {
+		l.until = min(l.until, now)
+	}
+	l.order, l.pause.isolated = Order{}, false
+	l.mu.Unlock()
+	l.endRestart(ctx)
 }
 
 // watch does the guard's work beside it, whenever it was told something, until ctx ends.
@@ -193,43 +233,70 @@ func (l *Lease) watch(ctx context.Context, told <-chan struct{}) {
 			return
 		case <-told:
 		}
+		ordered, dismissed := context.WithCancel(ctx)
+		var listening sync.WaitGroup
+		listening.Go(func() { l.pauseWhenIsolated(ordered) })
 		if err := Watch(ctx, l.cfg.Machine, l.cfg.Log); err != nil {
 			l.cfg.Log.Warn("only the guard watches over the lease", "err", err)
 		}
+		dismissed()
+		listening.Wait()
 	}
 }
 
 // renew asks for the lease, and tells the guard before anybody can act on it. guarded are the groups that
-// the guard knows then. Pods that have never had a lease are killed after grace.
-func (l *Lease) renew(ctx context.Context, groups []string, grace time.Duration) (guarded []string, err error) {
+// the guard knows then. Pods that have never had a lease are stopped after grace.
+func (l *Lease) renew(ctx context.Context, pods Pods, grace time.Duration) (guarded []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, renewal)
 	defer cancel()
-	l.mu.Lock()
-	until := l.until
-	l.mu.Unlock()
-	began := l.cfg.Machine.Uptime()
-	if err = l.ask(ctx); err == nil {
-		until = began + Time
+	if err := l.release(pods.Pausable); err != nil {
+		return nil, err
 	}
 	// Also without a new time: there may be other groups.
-	o := Order{Until: until, Lease: until, Groups: groups}
-	if until == 0 {
-		o.Until = grace
+	o := Order{Lease: l.until, Groups: pods.Groups, Pausable: pods.Pausable, Restart: l.order.Restart}
+	began := l.cfg.Machine.Uptime()
+	if err = l.ask(ctx); err == nil {
+		o.Lease, o.Restart = began+Time, false
+	} else if o.Restart && l.cfg.Restarts.Started() {
+		o.Lease = min(o.Lease, began+Time)
 	}
-	if told := l.cfg.Machine.Tell(o); told != nil {
+	o.Until = cmp.Or(o.Lease, grace)
+	if told := l.enforce(o, err == nil); told != nil {
 		return nil, errors.Join(err, told)
 	}
-	if err != nil {
-		return groups, err
+	return pods.Groups, err
+}
+
+// enforce gives the guard an order, and resumes the pods that may run by it. renewed: the leader has just answered.
+func (l *Lease) enforce(o Order, renewed bool) error {
+	if err := l.cfg.Machine.Tell(o); err != nil {
+		return err
 	}
 	now := l.cfg.Machine.Uptime()
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	if now >= l.until {
+	before, paused := l.order.Pausable, l.paused(now)
+	if renewed && now >= l.until {
 		l.turn++
 	}
-	l.until = until
-	return groups, nil
+	if l.until, l.order = o.Lease, o; renewed {
+		l.pause.isolated, l.pause.answered = false, now
+	}
+	running := !l.paused(now)
+	if paused && running {
+		l.pause.resumed = time.Now()
+	}
+	l.mu.Unlock()
+	var err error
+	for _, group := range slices.Sorted(maps.Keys(before)) {
+		if running || o.Pausable[group] == "" { // each time: the guard may have acted late on the order before
+			err = errors.Join(err, pauserOf(l.cfg.Machine).Resume(group, o.Until))
+		}
+	}
+	if paused && (running || len(o.Pausable) < len(before)) {
+		l.cfg.Log.Info("pods are no longer paused", "renewed", renewed)
+		l.cfg.Changed()
+	}
+	return err
 }
 
 // ask has the leader renew the lease. A peer that could not follow the state catches up first: the leader would count
@@ -237,6 +304,9 @@ func (l *Lease) renew(ctx context.Context, groups []string, grace time.Duration)
 func (l *Lease) ask(ctx context.Context) error {
 	sync := func() error {
 		err := l.cfg.Sync(ctx)
+		if err == nil {
+			err = l.killReplaced(ctx)
+		}
 		l.unsynced = err != nil
 		return err
 	}

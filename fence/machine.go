@@ -33,12 +33,25 @@ type Machine interface {
 	Kill(group string) (left int, err error)
 }
 
+// Pauser is a [Machine] that can stop a control group without ending its processes. Both methods are idempotent.
+type Pauser interface {
+	// Pause freezes a group, and all that begins in it later. It does not wait: a process that is in the kernel
+	// runs none of its own code again.
+	Pause(group string) error
+	// Resume thaws a group, unless the Uptime has reached until.
+	Resume(group string, until time.Duration) error
+}
+
 // Order is what a daemon leaves to the guard. Times are as [Machine.Uptime].
 type Order struct {
-	Until time.Duration // when the groups are to be killed
+	Until time.Duration // when the groups are to be stopped
 	// Lease is when the lease ends or has ended; 0: there never was one.
 	Lease  time.Duration
 	Groups []string // directories of control groups
+	// Pausable is [Pods.Pausable]. A guard of an earlier version kills these groups too.
+	Pausable map[string]string `json:",omitempty"`
+	// Restart says that Lease is from [Lease.Restart].
+	Restart bool `json:",omitempty"`
 	// Vouched is until when [Lease.Vouched] is true for the next daemon.
 	Vouched time.Duration `json:",omitempty"`
 	// Watchdog is [System.Watchdog].
@@ -51,13 +64,14 @@ type System struct {
 	Guard []string
 	// Dir is on a file system in memory, and this peer's alone.
 	Dir string
-	// Watchdog is the device that resets the machine if the guard has not killed the pods in time; "": there is none.
+	// Watchdog is the device that resets the machine if the guard has not stopped the pods in time; "": there is none.
 	Watchdog string
 }
 
 var _ Machine = System{}
 
-const orderFile, lockFile = "order.json", "lock"
+// Guards that only kill have another lock file, so that they are replaced.
+const orderFile, lockFile = "order.json", "guard.lock"
 
 // Uptime implements Machine.
 func (System) Uptime() time.Duration {

@@ -19,7 +19,7 @@ type resetter interface {
 }
 
 // watched is the guard's machine. Its hardware watchdog expires 1 to 2 s after the order, unless the pods have been
-// killed by then.
+// stopped by then.
 type watched struct {
 	Machine
 	dog resetter
@@ -50,6 +50,8 @@ func (w *watched) Sleep(ctx context.Context, until time.Duration) error {
 	switch o, now := w.order, w.Uptime(); {
 	case o.Watchdog == "" || !w.unkilled:
 		w.armed, err = 0, w.dog.disarm()
+	case o.Until > now+Time: // of a restart: boards have no such timeout
+		w.armed, err = 0, w.dog.arm(o.Watchdog, int(Time/time.Second)+2)
 	case w.armed != o.Until:
 		w.armed, err = o.Until, w.dog.arm(o.Watchdog, int(max(o.Until-now, 0)/time.Second)+2)
 	}

@@ -78,6 +78,8 @@ type Config struct {
 	Volumes mounts.Store
 	// Once is for pods that must not run twice in the cluster; nil: there are none.
 	Once Once
+	// Paused tells whether Once has paused a pod, now or after a time. It must not block. nil: never.
+	Paused func(pod *v1.Pod, since time.Time) bool
 	// Unfit is why this peer counts as dead, so that its Node is not ready; "" or nil: it does not. It must
 	// not block, and [Agent.FitnessChanged] is to be called when the answer changes.
 	Unfit func() string

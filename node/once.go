@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,13 +13,13 @@ import (
 )
 
 // Once is a permission for pods that must not run twice in the cluster: a peer that is cut off loses
-// it, and its pods are killed by somebody else than this agent. Its methods must not block.
+// it, and its pods are stopped by somebody else than this agent. Its methods must not block.
 type Once interface {
 	// Applies tells whether the pod needs it.
 	Applies(pod *v1.Pod) bool
 	// Held tells whether such pods may run. turn changes when it was lost in between.
 	Held() (turn int, held bool)
-	// Covers tells whether all that runs in the sandbox is killed when it is lost.
+	// Covers tells whether all that runs in the sandbox is stopped when it is lost.
 	Covers(s *runtime.Sandbox) bool
 	// Wanted says that [Agent.RunningOnce] has changed.
 	Wanted()
@@ -30,20 +31,33 @@ const confirm plan.Kind = "confirm pod"
 // RunningOnce are the sandboxes of pods that must not run twice, and whether there are such pods at
 // all; known is false until the agent knows what runs, and once it has ended.
 func (a *Agent) RunningOnce() (sandboxes []*runtime.Sandbox, any, known bool) {
+	known = a.EachOnce(func(_ *v1.Pod, s *runtime.Sandbox, _ bool) {
+		if any = true; s != nil {
+			sandboxes = append(sandboxes, s)
+		}
+	})
+	return sandboxes, any, known
+}
+
+// EachOnce calls each for the pods that must not run twice; s is nil for one without a sandbox. known is as for
+// [Agent.RunningOnce].
+func (a *Agent) EachOnce(each func(pod *v1.Pod, s *runtime.Sandbox, ending bool)) (known bool) {
 	if a.cfg.Once == nil || !a.isListed() {
-		return nil, false, a.cfg.Once == nil
+		return a.cfg.Once == nil
 	}
 	for _, w := range a.allWorkers() {
 		w.mu.Lock()
-		if !w.ending.over && a.cfg.Once.Applies(w.pod) {
-			any = true
-			if w.view.sandbox != nil {
-				sandboxes = append(sandboxes, w.view.sandbox)
-			}
-		}
+		pod, s, ending := w.pod, w.view.sandbox, w.ending
 		w.mu.Unlock()
+		if !ending.over && a.cfg.Once.Applies(pod) {
+			each(pod, s, !ending.halt.Since.IsZero())
+		}
 	}
-	return sandboxes, any, !a.isClosed()
+	return !a.isClosed()
+}
+
+func (c *Config) paused(pod *v1.Pod, since time.Time) bool {
+	return c.Paused != nil && c.Paused(pod, since)
 }
 
 // OnceChanged has the agent look again at what [Once] says.
@@ -62,6 +76,13 @@ func (a *Agent) OnceChanged() {
 // Called with mu.
 func (w *worker) fenced() bool {
 	once := w.a.cfg.Once
+	if w.a.cfg.paused(w.pod, time.Now()) { // Podman would hang on it; one that has to end is released first
+		w.tellOnce("paused", v1.EventTypeWarning, "Fenced", "This peer is cut off from the others: "+
+			"the pod is paused, and goes on unless it is replaced meanwhile")
+		once.Wanted()
+		return true
+	}
+	delete(w.reports.events, "paused")
 	if once == nil || !w.ending.halt.Since.IsZero() || !once.Applies(w.pod) {
 		return false
 	}

@@ -63,6 +63,7 @@ func (w *worker) newProbes(c *v1.Container, actual *runtime.Container) *probe.Se
 		Once: func(ctx context.Context, p *v1.Probe) (bool, string, error) {
 			return w.a.prober.Once(ctx, c, podIP, p, exec)
 		},
+		Paused:  func(since time.Time) bool { return w.a.cfg.paused(w.spec(), since) },
 		Changed: w.kick,
 		Warned: func(kind probe.Kind, message string) {
 			w.containerEvent(c.Name, v1.EventTypeWarning, "ProbeWarning", "%s probe warning: %s", kind, message)

@@ -1,6 +1,10 @@
 package peer
 
-import "github.com/rundigitalplatform/rookery/peer/internal/abilities"
+import (
+	"time"
+
+	"github.com/rundigitalplatform/rookery/peer/internal/abilities"
+)
 
 // probed is this peer for the probes of its fitness, which begin before its machine's parts are made.
 func probed(p *Peer) abilities.Peer {
@@ -19,10 +23,11 @@ func probed(p *Peer) abilities.Peer {
 // fencedPod tells whether this peer has stopped a pod for lack of a lease.
 func fencedPod(p *Peer) func(namespace, name string) bool {
 	return func(namespace, name string) bool {
-		if !p.serving.Load() || !p.holder.Expired() {
+		if !p.serving.Load() {
 			return false
 		}
 		pod, err := p.api.Informers().Core().V1().Pods().Lister().Pods(namespace).Get(name)
-		return err == nil && pod.Spec.NodeName == p.id.Name() && p.holder.Applies(pod)
+		return err == nil && pod.Spec.NodeName == p.id.Name() &&
+			(p.holder.Expired() && p.holder.Applies(pod) || p.holder.PodPaused(pod, time.Now()))
 	}
 }

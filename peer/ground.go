@@ -12,6 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/gossipkey"
 	"github.com/rundigitalplatform/rookery/cluster/liveness"
 	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/fence/lease"
 	"github.com/rundigitalplatform/rookery/ingress/lanca"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
@@ -113,12 +114,16 @@ func (p *Peer) composeGossip() (err error) {
 	p.gossipKey = gossipkey.New(id, p.store, p.registry, p.members, log)
 	p.keepers = cluster.NewKeepers(p.port, p.members, log)
 	p.live = liveness.New(id.Name(), p.members)
+	p.live.SetRestarts(liveness.Restarts{Time: fence.RestartTime, Failed: p.members.Changed, Planned: func(name string) bool {
+		// Its kernel answers the probes of the pod network, so a machine that fails meanwhile is missed.
+		return lease.Restarts{Store: p.store}.Planned(name) && (!p.serving.Load() || p.prober.Reaches(name))
+	}})
 	p.addresses = addresses.New(local, p.members, p.log)
 	p.remote = &remote.Peers{Port: p.port, Records: p.registry, Resolve: p.members.Resolve}
 	p.roster = roster.New(roster.Config{
 		Self: id.Name(), Version: cfg.Version, Started: p.started, Settings: settings,
 		Records: p.registry, Gossip: p.members, Raft: p.store, Port: p.port,
-		Meeting: p.keepers.Meeting, Alive: p.live.Alive, Addresses: p.addresses.Of, Log: p.log,
+		Meeting: p.keepers.Meeting, Alive: p.live.Alive, Restarting: p.live.Restarting, Addresses: p.addresses.Of, Log: p.log,
 	})
 	return nil
 }

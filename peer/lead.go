@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/fence/lease"
 	"github.com/rundigitalplatform/rookery/ingress"
 	"github.com/rundigitalplatform/rookery/ingress/gateway"
 	"github.com/rundigitalplatform/rookery/raftstore/wake"
@@ -35,6 +36,7 @@ func (p *Peer) lead(ctx context.Context) error {
 
 	// These need only the ground floor, so they run while this peer still starts.
 	work.Go(func() { p.leases.Inquire(ctx, grants, began) }) // when earlier leaders may last have granted a lease
+	keep("restarts", lease.Restarts{Store: p.store}.Expire)
 	keep("voters", p.runVoters)
 	keep("keys of Secrets", p.secretsKeys.Lead)
 	keep("authorities", p.authorities.Lead)

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"path/filepath"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes"
@@ -38,6 +39,8 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/shutdown"
 	"github.com/rundigitalplatform/rookery/peer/volumes"
 	"github.com/rundigitalplatform/rookery/rollout/traffic"
+	"github.com/rundigitalplatform/rookery/runtime"
+	"github.com/rundigitalplatform/rookery/runtime/podman"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -100,7 +103,7 @@ func (p *Peer) composeNetwork(self cluster.Peer) error {
 		Network: p.network, Section: network.PoliciesSection, Log: log,
 	})
 	p.routes = routes.New(routes.Config{
-		Self: self.Name, Settings: settings, Network: p.network, Store: p.store, Records: p.registry, Liveness: p.live,
+		Self: self.Name, Settings: settings, Network: p.network, Store: p.store, Records: p.registry, Liveness: p.live.Pods(),
 		Member: p.members.Member, Hidden: p.port.Hidden, Meeting: p.keepers.Meeting, Underlay: p.addresses.Underlay,
 		Log: p.log,
 	})
@@ -138,6 +141,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		API:         p.api, Agent: &p.agent, Remote: p.remote, Liveness: p.live, Sync: p.store.Sync, Log: p.log,
 		Peers:    func() map[string]lifecycle.Peer { return p.roster.VolumePeers(nodes) },
 		Unleased: func() bool { return p.holder.Unleased() }, // the holder is made next: it needs the copies
+		Paused:   func(f podman.Freezer) bool { return p.holder.Freezes(string(f)) },
 		Lease:    func() mounts.Lease { return p.holder }, MountProgram: cfg.Mount,
 	})
 	if err != nil {
@@ -155,6 +159,15 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		Claims: core.PersistentVolumeClaims().Lister(), Volumes: core.PersistentVolumes().Lister(),
 		Agent: &p.agent, Copies: p.volumes.Copier, Group: cfg.Engine.Group, Mounted: p.volumes.Mounts.NeedLease,
 		Machine: guarded, Yields: func() bool { return p.roster.Yields(self.Name) }, Log: p.log,
+		Self: self.Name, Restarts: &lease.Restarts{Store: p.store}, Replicating: p.volumes.Copier.Synced,
+		EachOnce: func(each func(*corev1.Pod, *runtime.Sandbox, bool)) bool { return p.agent.EachOnce(each) },
+		Client:   p.volumes.Client.CoreV1(),
+		Silence: func() time.Duration {
+			if !p.leases.Replaceable() {
+				return 0
+			}
+			return p.members.Silence()
+		},
 	})
 	p.taker = take.New(take.Config{
 		Version: cfg.Version, Identity: p.id, Store: p.store, Keys: p.keys, Records: p.registry.Peers, Volumes: p.volumes,
@@ -212,7 +225,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		Name: self.Name, Dir: filepath.Join(cfg.DataDir, "pods"), Logs: podlogs.Dir(pods.LogsDir), Logger: log,
 		Client: p.client, Informers: p.api.Informers(), Secrets: p.keys, PullSecrets: pullSecrets, DataDir: cfg.DataDir,
 		Runtime: cfg.Engine, Sources: p.images, Storage: cfg.Storage, Images: pods.Images, Crashed: p.history.Crashed,
-		Volumes: p.volumes.Files, ClaimsChanged: p.volumes.Copier.Changed, Once: p.holder,
+		Volumes: p.volumes.Files, ClaimsChanged: p.volumes.Copier.Changed, Once: p.holder, Paused: p.holder.PodPaused,
 		Network: p.network, RouteResolver: p.network.RouteResolver, ClusterDNS: settings.DNS, ClusterDomain: settings.Domain,
 		PodCIDRs: settings.PeerCIDRs(self.PodCIDR), Port: cfg.Ports.ofNode(), Version: cfg.KubernetesVersion,
 		Labels: pods.Labels, MaxPods: pods.Max, Resources: pods.Resources, Host: spec.ThisHost(pods.UnsafeSysctls),

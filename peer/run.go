@@ -55,7 +55,11 @@ func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 	err := upper.Wait()
 	if p.stopLease != nil {
 		p.stopLease()
-		p.holder.Extend(lower.ctx, p.volumes.Copier.LeasableFor())
+		extend := p.holder.Extend
+		if p.shutdown.LeavesPods() {
+			extend = p.holder.Restart
+		}
+		extend(lower.ctx, p.volumes.Copier.LeasableFor())
 	}
 	// The API's last writes are done; only now may leadership, gossip and the port go.
 	endGround()

@@ -84,7 +84,7 @@ func (p *Peer) composeServices() error {
 	})
 	p.netcheck = netcheck.New(netcheck.Config{
 		Self: p.id.Name(), Settings: settings, Network: p.network, Informers: inf, Records: p.registry.Peers,
-		Alive: p.live.Alive, Selves: selves, Split: p.rollouts.Split, Unserved: p.balancer.Unserved, Log: p.log,
+		Alive: p.live.Pods().Alive, Selves: selves, Split: p.rollouts.Split, Unserved: p.balancer.Unserved, Log: p.log,
 		Reached: p.prober.Reaches,
 	})
 	p.refusals = newRefusals(settings, inf.Core().V1().Pods().Lister(), log)
@@ -103,7 +103,7 @@ func (p *Peer) newDNS(source *dnsserver.Kube) (*dnsserver.Server, error) {
 		cfg.Addrs = append(cfg.Addrs, netip.AddrPortFrom(r.DNS, 53))
 		cfg.Networks = append(cfg.Networks, r.PodCIDR, r.ServiceCIDR)
 	}
-	cfg.Source, cfg.Alive, cfg.Peers, cfg.LAN.Peers = source, p.live.Alive, p.addresses.Of, p.roster.Balancers
+	cfg.Source, cfg.Alive, cfg.Peers, cfg.LAN.Peers = source, p.live.Pods().Alive, p.addresses.Of, p.roster.Balancers
 	cfg.Reached = p.prober.Reaches
 	cfg.Pods = dnsserver.Pods{Kube: source, At: p.network.PodAt, Dial: p.network.DialFrom}
 	cfg.Logger = p.log.With("component", "dnsserver")
@@ -120,7 +120,7 @@ func (p *Peer) ingressConfig() (ingress.Config, error) {
 	cfg, err := p.cfg.Ingress, error(nil)
 	cfg.Client, err = kubernetes.NewForConfig(configFor(p.api, "ingress"))
 	cfg.Node, cfg.Informers, cfg.StartInformers = p.id.Name(), p.api.Informers(), p.api.StartInformers
-	cfg.Faults, cfg.Alive, cfg.Logger = &p.faults, p.live.Alive, p.log.With("component", "ingress")
+	cfg.Faults, cfg.Alive, cfg.Logger = &p.faults, p.live.Pods().Alive, p.log.With("component", "ingress")
 	cfg.Domain, cfg.Networks = p.id.Settings().Domain, p.id.Settings().Networks()
 	cfg.AwaitGateway = func(ctx context.Context) error { return p.api.AwaitObject(ctx, gw.GroupName+"/gateways") }
 	cfg.Objects = func() (dynamic.Interface, error) {

@@ -122,7 +122,7 @@ func (p *Peer) composeShared() error {
 	p.authorities.OnChange(p.members.Changed) // this peer's record says which it has
 	p.authorities.OnChange(p.api.RenewFrontProxy)
 	p.leases = lease.NewBroker(lease.BrokerConfig{
-		Self: p.id.Name(), Raft: p.store, Remote: p.remote, Contacts: p.contacts,
+		Self: p.id.Name(), Raft: p.store, Remote: p.remote, Contacts: p.contacts, Restarts: &lease.Restarts{Store: p.store},
 		Ready: p.api.Ready, Nodes: p.api.Informers().Core().V1().Nodes().Lister(),
 		IsPeer: func(name string) bool { _, known := p.members.Member(name); return known },
 	})

@@ -29,6 +29,9 @@ type Tracker struct {
 	members Gossip
 	started time.Time
 	dead    atomic.Pointer[map[string]bool]
+	// lost are the dead that are not restarting. They stay lost until they live.
+	lost     atomic.Pointer[map[string]bool]
+	restarts Restarts
 
 	mu      sync.Mutex
 	wakeups []chan struct{}
@@ -38,6 +41,7 @@ type Tracker struct {
 func New(self string, members Gossip) *Tracker {
 	l := &Tracker{self: self, members: members, started: time.Now()}
 	l.dead.Store(&map[string]bool{})
+	l.lost.Store(&map[string]bool{})
 	return l
 }
 
@@ -65,29 +69,46 @@ func (l *Tracker) Run(ctx context.Context) error {
 	wake, cancel := l.members.Subscribe()
 	defer cancel()
 	settled := time.After(Unheard)
-	for {
-		l.update()
+	for news := true; ; {
+		var look <-chan time.Time
+		if restarting := l.update(news); restarting {
+			look = time.After(restartLook)
+		}
+		news = true
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-wake:
 		case <-settled:
+		case <-look:
+			news = false
 		}
 	}
 }
 
-func (l *Tracker) update() {
-	dead := map[string]bool{}
+// update wakes the subscribers if there is news of gossip, or a restart has failed.
+func (l *Tracker) update(news bool) (restarting bool) {
+	dead, lost, failed := map[string]bool{}, map[string]bool{}, false
 	for _, m := range l.members.Snapshot() {
 		switch {
 		case m.Name == l.self || m.State.Up():
 		case m.State == cluster.StateUnknown && time.Since(l.started) < Unheard:
+		case l.Restarting(m):
+			dead[m.Name], restarting = true, true
 		default:
-			dead[m.Name] = true
+			dead[m.Name], lost[m.Name] = true, true
+			failed = failed || !l.Alive(m.Name) && l.Pods().Alive(m.Name)
 		}
 	}
 	l.dead.Store(&dead)
-	l.Wake()
+	l.lost.Store(&lost)
+	if failed {
+		l.restarts.Failed()
+	}
+	if news || failed {
+		l.Wake()
+	}
+	return restarting
 }
 
 // Wake has every subscriber look again.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,12 +39,13 @@ type Remote interface {
 	Verify(*tls.ConnectionState) (string, error)
 }
 
-// BrokerConfig is what a [Broker] needs; all of it is required.
+// BrokerConfig is what a [Broker] needs; all but Restarts is required.
 type BrokerConfig struct {
 	Self     string
 	Raft     Raft
 	Remote   Remote
 	Contacts *fence.Contacts
+	Restarts *Restarts
 	// Ready is an error until Nodes has them all.
 	Ready func() error
 	Nodes corelisters.NodeLister
@@ -68,6 +70,9 @@ func NewBroker(cfg BrokerConfig) *Broker { return &Broker{cfg: cfg} }
 func (b *Broker) BeginTerm(ctx context.Context) (grants *fence.Grants, end func()) {
 	confirm := func(asked context.Context) error { return b.cfg.Raft.Sync(raftstore.InTermOf(ctx, asked)) }
 	grants = fence.NewGrants(confirm, time.Now)
+	if b.cfg.Restarts != nil {
+		grants.Restarting = b.cfg.Restarts.long
+	}
 	b.grants.Store(grants)
 	return grants, func() { b.grants.CompareAndSwap(grants, nil) }
 }
@@ -120,6 +125,12 @@ func (b *Broker) grant(ctx context.Context, name string) error {
 		return errors.New("this peer does not lead")
 	}
 	return grants.Renew(ctx, name)
+}
+
+// Replaceable tells whether the other voters are a quorum, and so can replace this peer's pods.
+func (b *Broker) Replaceable() bool {
+	voters := b.cfg.Raft.Status().Voters
+	return len(voters) > 2 || !slices.Contains(voters, b.cfg.Self)
 }
 
 // ServeHTTP answers the other peers.

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/cluster"
@@ -30,7 +32,7 @@ type Copies interface {
 	Changed()
 }
 
-// HolderConfig is what a [Holder] needs; all of it is required. Nothing of it is called before the holder is used.
+// HolderConfig is what a [Holder] needs. Nothing of it is called before the holder is used.
 type HolderConfig struct {
 	Renew   func(context.Context) error // [Broker.Renew]
 	Sync    func(context.Context) error // brings this peer's state up to date
@@ -47,6 +49,17 @@ type HolderConfig struct {
 	// Yields tells whether the lease is to expire, so that other peers take the pods. nil: never.
 	Yields func() bool
 	Log    *slog.Logger // without a component
+
+	// EachOnce is that of the node's agent. nil: pods are killed rather than paused, and the next two are not needed.
+	EachOnce func(each func(pod *v1.Pod, s *runtime.Sandbox, ending bool)) (known bool)
+	Client   corev1client.CoreV1Interface
+	Silence  func() time.Duration // as in [fence.Config]
+
+	// Restarts is needed for [fence.Lease.Restart], and needs the next two.
+	Restarts *Restarts
+	Self     string
+	// Replicating tells whether this daemon may have recorded copies as in sync, or given a pod a volume.
+	Replicating func() bool
 }
 
 // Holder lets pods that must not run twice run while this peer has a lease. It is node.Once.
@@ -58,18 +71,25 @@ type Holder struct {
 // NewHolder returns a holder that has no lease before it runs.
 func NewHolder(cfg HolderConfig) *Holder {
 	h := &Holder{cfg: cfg}
-	h.Lease = fence.New(fence.Config{
+	lease := fence.Config{
+		Owns: h.owns, Silence: cfg.Silence,
 		Renew: h.renew, Sync: cfg.Sync, Pods: h.pods, Machine: cfg.Machine, Log: cfg.Log.With("component", "fence"),
 		Changed: func() {
 			cfg.Agent.OnceChanged()
 			cfg.Copies.Changed()
 		},
-	})
+	}
+	if cfg.Restarts != nil {
+		lease.Restarts = ownRestart{&h.cfg}
+	}
+	h.Lease = fence.New(lease)
 	return h
 }
 
+func (h *Holder) yields() bool { return h.cfg.Yields != nil && h.cfg.Yields() }
+
 func (h *Holder) renew(ctx context.Context) error {
-	if h.cfg.Yields != nil && h.cfg.Yields() {
+	if h.yields() {
 		return errors.New("this peer cannot do its work, and leaves its pods to others")
 	}
 	if !h.Vouched() {
@@ -117,8 +137,8 @@ func (h *Holder) Unleased() bool {
 }
 
 func (h *Holder) pods() fence.Pods {
-	sandboxes, any, known := h.cfg.Agent.RunningOnce()
-	out := fence.Pods{Known: known, Any: any || h.cfg.Mounted != nil && h.cfg.Mounted()}
+	sandboxes, pausable, any, known := h.running()
+	out := fence.Pods{Known: known, Any: any || h.cfg.Mounted != nil && h.cfg.Mounted(), Pausable: map[string]string{}}
 	for _, s := range sandboxes {
 		group, err := h.cfg.Group(s)
 		if err != nil {
@@ -129,6 +149,9 @@ func (h *Holder) pods() fence.Pods {
 			continue
 		}
 		out.Groups = append(out.Groups, group)
+		if pod := pausable[s]; pod != nil {
+			out.Pausable[group] = podKey(pod)
+		}
 	}
 	return out
 }

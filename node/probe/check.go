@@ -108,7 +108,7 @@ func (s *Set) check(ctx context.Context, c *Checked) {
 			return
 		}
 		grace := state == podoptions.Starting && time.Since(began) < c.StartPeriod
-		ok, output, err := c.run(ctx)
+		ok, output, err := s.unpaused(ctx, c.run)
 		if ctx.Err() != nil {
 			return
 		}

@@ -40,6 +40,8 @@ type Config struct {
 	// Once does one probe and says whether it passed, and why not or with what remark. One that could not be carried out is an error,
 	// and as if it had not been.
 	Once func(ctx context.Context, p *v1.Probe) (ok bool, message string, err error)
+	// Paused tells whether the container is paused, or has been after a time. nil: never.
+	Paused func(since time.Time) bool
 	// Changed is called after the verdict changed, Missed after each failed probe, Warned after one that passed
 	// with a remark, Unknown after each that could not be carried out. They may be called from several goroutines.
 	Changed func()
@@ -209,7 +211,7 @@ func (s *Set) loop(ctx context.Context, kind Kind, p *v1.Probe, believed bool, s
 		}
 		began := time.Now()
 		timer.Reset(next) // at fixed intervals, however long the probe takes
-		ok, message, err := s.cfg.Once(ctx, p)
+		ok, message, err := s.unpaused(ctx, func(ctx context.Context) (bool, string, error) { return s.cfg.Once(ctx, p) })
 		if ctx.Err() != nil {
 			return
 		}

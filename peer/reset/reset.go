@@ -96,6 +96,9 @@ func EndPods(ctx context.Context, cfg Config) error {
 		return err
 	}
 	if cfg.Engine != nil {
+		if err := (fence.System{Dir: fence.Dir(cfg.DataDir)}).Unpause(); err != nil {
+			return fmt.Errorf("end the pause of fenced pods: %w", err)
+		}
 		if err := endPods(ctx, cfg); err != nil {
 			return err
 		}

@@ -38,6 +38,7 @@ func (ro *Roster) Snapshot() map[string]controller.Member {
 			case seen.State != cluster.StateUnknown:
 				member.Liveness = controller.Dead
 			}
+			member.Restarting = ro.cfg.Restarting != nil && ro.cfg.Restarting(seen)
 			if seen.Address.IsValid() {
 				r.Address, r.Port = seen.Address, seen.Port
 			}

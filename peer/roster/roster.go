@@ -43,7 +43,7 @@ type Port interface {
 	Linked(name string) bool
 }
 
-// Config is what a [Roster] needs; all of it is required.
+// Config is what a [Roster] needs; all but Restarting is required.
 type Config struct {
 	Self, Version string
 	Started       time.Time // of this daemon
@@ -54,6 +54,7 @@ type Config struct {
 	Port          Port
 	Meeting       func(peer string) cluster.Meeting
 	Alive         func(peer string) bool
+	Restarting    func(cluster.Member) bool
 	Addresses     func(peer string) []netip.Addr
 	Log           *slog.Logger
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/godbus/dbus/v5"
@@ -42,7 +43,18 @@ type Config struct {
 }
 
 // Sequence is the steps of a peer's shutdown.
-type Sequence struct{ cfg Config }
+type Sequence struct {
+	cfg                Config
+	stopped, departing atomic.Bool
+}
+
+// LeavesPods tells whether [Sequence.Stop] was called, and the pods run on for the next daemon.
+func (s *Sequence) LeavesPods() bool { return s.stopped.Load() && !s.departing.Load() }
+
+func (s *Sequence) depart(ctx context.Context, ordinary, critical time.Duration) {
+	s.departing.Store(true)
+	s.cfg.Pods.Begin(ctx, ordinary, critical)
+}
 
 // New returns a sequence that has not begun.
 func New(cfg Config) *Sequence { return &Sequence{cfg: cfg} }
@@ -54,12 +66,15 @@ func (s *Sequence) WatchLogind(ctx context.Context) error {
 		Connect: func(ctx context.Context) (*dbus.Conn, error) { return dbus.ConnectSystemBus(dbus.WithContext(ctx)) },
 		Stopping: func(ctx context.Context, within time.Duration) {
 			critical := within / 3 // as kubelet's documentation divides its example
-			s.cfg.Pods.Begin(ctx, within-critical, critical)
+			s.depart(ctx, within-critical, critical)
 			s.cfg.Copies.Flush(ctx) // what is left is done and told when the daemon is stopped
 			s.cfg.Pods.Finish(ctx)
 		},
-		CalledOff: s.cfg.Pods.CallOff,
-		Log:       s.cfg.Log,
+		CalledOff: func() {
+			s.departing.Store(false)
+			s.cfg.Pods.CallOff()
+		},
+		Log: s.cfg.Log,
 	})
 	switch {
 	case errors.Is(err, logind.ErrNone):
@@ -84,7 +99,7 @@ const (
 func (s *Sequence) endPods(ctx context.Context) time.Duration {
 	if s.cfg.EndPods != nil {
 		if grace, wanted := s.cfg.EndPods(); wanted {
-			s.cfg.Pods.Begin(ctx, grace, grace)
+			s.depart(ctx, grace, grace)
 			return max(flushTime, grace)
 		}
 	}
@@ -92,7 +107,7 @@ func (s *Sequence) endPods(ctx context.Context) time.Duration {
 	if s.cfg.MachineStops == nil || !s.cfg.MachineStops() {
 		return flushTime
 	}
-	s.cfg.Pods.Begin(ctx, ordinaryTime, criticalTime)
+	s.depart(ctx, ordinaryTime, criticalTime)
 	return stopTime - time.Since(began)
 }
 
@@ -101,6 +116,7 @@ func (s *Sequence) endPods(ctx context.Context) time.Duration {
 func (s *Sequence) Stop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.endPods(ctx))
 	defer cancel()
+	s.stopped.Store(true)
 	s.cfg.Copies.SetStopping(true)
 	// A volume that can leave has a copy with everything: it is in neither list.
 	waiting, unsafe := s.cfg.Copies.Flush(ctx)

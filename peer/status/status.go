@@ -107,8 +107,8 @@ func (f Facts) apart() (all []admin.Problem) {
 	}
 	if f.Fenced {
 		all = append(all, f.own("fenced", admin.Critical,
-			fmt.Sprintf("pods that must not run twice are stopped on %s, because it is cut off from the majority or unfit", self),
-			"start or reconnect the missing peers, or repair this one; then they run there again, or elsewhere"))
+			fmt.Sprintf("pods that must not run twice are paused or stopped on %s, because it is cut off from the majority or unfit", self),
+			"start or reconnect the missing peers, or repair this one; then they go on there, or run elsewhere"))
 	}
 	return all
 }

@@ -88,6 +88,7 @@ func (v *Volumes) openReplicated(dir string) (pools.Store, error) {
 	if dir == filepath.Join(v.cfg.Dir, "replicated") { // the default pool's comes before any snapshot
 		pods, err := freeze.Open(freeze.Config{
 			File: filepath.Join(dir, "frozen"), Volumes: v.Survey.PVs, Sandboxes: v.cfg.Agent.Sandboxes, Freezer: v.cfg.Freezer,
+			Paused: v.cfg.Paused,
 		})
 		if err != nil {
 			return nil, err

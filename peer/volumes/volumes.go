@@ -92,6 +92,7 @@ type Config struct {
 	Remote     Remote
 	Liveness   Liveness
 	Freezer    func(*runtime.Sandbox) (podman.Freezer, error)
+	Paused     func(podman.Freezer) bool // as in [freeze.Config]
 	// Checkpoints is that of [survey.Survey].
 	Checkpoints func() ([]*checkpoint.Checkpoint, error)
 	// Sync, Peers and Unleased are Current, Peers and Unleased of [copies.Config].

@@ -40,6 +40,14 @@ func (r *Runtime) Freezer(s *runtime.Sandbox) (Freezer, error) {
 
 // Freeze returns when all processes stand still. If they do not, they go on.
 func (f Freezer) Freeze(ctx context.Context) error {
+	if err := f.Hold(ctx); err != nil {
+		return errors.Join(err, f.Thaw())
+	}
+	return nil
+}
+
+// Hold is Freeze, but leaves the thawing to the caller after a failure too.
+func (f Freezer) Hold(ctx context.Context) error {
 	order, file, want := "FROZEN", string(f), "FROZEN"
 	if filepath.Base(file) == freezer2 {
 		order, file, want = "1", filepath.Join(filepath.Dir(file), "cgroup.events"), "frozen 1"
@@ -57,7 +65,7 @@ func (f Freezer) Freeze(ctx context.Context) error {
 		}
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("freeze %s: %w", filepath.Dir(string(f)), err), f.Thaw())
+		return fmt.Errorf("freeze %s: %w", filepath.Dir(string(f)), err)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,8 +13,10 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/fence"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
+	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // beating is a StatefulSet whose pods write down, twenty times a second, that they run: in one directory
@@ -44,7 +47,7 @@ spec:
 `
 
 // A pod of a StatefulSet moves away from a peer that is cut off, and never runs in two places, also if
-// the daemon there stands still. A restart of a daemon leaves it running.
+// the daemon there stands still. It outlives a slow restart of a daemon, and an outage of the switch.
 func TestPodsThatRunOnce(t *testing.T) {
 	shared.Begin(t)
 	beats := t.TempDir()
@@ -61,7 +64,8 @@ func TestPodsThatRunOnce(t *testing.T) {
 	shared.Sh(t, "h1", "rookery apply -f "+manifest)
 	at := func(host string) (map[string]string, error) { return beatsAt(t, host, 3) }
 	eventually(t, patience, func() error { _, err := at("h1"); return err })
-	restartKillsNone(t, shared.Leader(t))
+	restartKillsNone(t, shared.Leader(t), beats)
+	outageKillsNone(t, beats)
 	victim := shared.Follower(t)
 	freeze := func(signal string) {
 		shared.Sh(t, victim, "pkill -"+signal+" -x rookery")
@@ -95,15 +99,9 @@ func TestPodsThatRunOnce(t *testing.T) {
 }
 
 // restartKillsNone restarts a daemon whose ingress has a request that outlasts the drain, and so the lease.
-func restartKillsNone(t *testing.T, host string) {
+func restartKillsNone(t *testing.T, host, beats string) {
 	t.Helper()
 	shared.Ingress(t)
-	processes := func() (ids string) {
-		for _, h := range shared.Peers() {
-			ids += shared.Must(t, h.Name, "pgrep", "-o", "-f", "/beats/")
-		}
-		return ids
-	}
 	peer, err := shared.Host(host)
 	if err != nil {
 		t.Fatal(err)
@@ -114,15 +112,68 @@ func restartKillsNone(t *testing.T, host string) {
 	}
 	defer conn.Close()
 	_, err = fmt.Fprint(conn, "POST / HTTP/1.1\r\nHost: hello\r\nContent-Length: 100\r\n\r\nunfinished")
-	before := processes()
-	if err := errors.Join(err, shared.Terminate(t.Context(), host), shared.Start(t.Context(), host, "--lan-zone", "home.arpa")); err != nil {
+	before := beatProcesses(t)
+	err = errors.Join(err, shared.Terminate(t.Context(), host))
+	time.Sleep(fence.Time + time.Second)
+	if n := beatingNow(t, beats); n != 3 {
+		t.Errorf("%d pods run while a daemon restarts", n)
+	}
+	if err := errors.Join(err, shared.Start(t.Context(), host, "--lan-zone", "home.arpa")); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, patience, func() error { _, err := beatsAt(t, host, 3); return err })
 	shared.AllReady(t, patience)
-	if after := processes(); after != before {
+	if after := beatProcesses(t); after != before {
 		t.Errorf("the processes of the pods were %q, and are %q", before, after)
 	}
+}
+
+// outageKillsNone cuts all peers off for longer than a lease.
+func outageKillsNone(t *testing.T, beats string) {
+	t.Helper()
+	before := beatProcesses(t)
+	each := func(do func(context.Context, string) error) {
+		for _, h := range shared.Peers() {
+			if err := do(t.Context(), h.Name); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	each(shared.Cut)
+	time.Sleep(fence.Time / 2)
+	if n := beatingNow(t, beats); n != 0 {
+		t.Errorf("%d pods run on peers that hear nobody", n)
+	}
+	time.Sleep(fence.Time / 2)
+	each(shared.Heal)
+	poll.Until(t, patience, "all pods go on", func() bool { return beatingNow(t, beats) == 3 })
+	shared.AllReady(t, patience)
+	if after := beatProcesses(t); after != before {
+		t.Errorf("the processes of the pods were %q, and are %q", before, after)
+	}
+}
+
+func beatProcesses(t *testing.T) (ids string) {
+	for _, h := range shared.Peers() {
+		ids += shared.Must(t, h.Name, "pgrep", "-o", "-f", "/beats/")
+	}
+	return ids
+}
+
+// beatingNow counts the pods that write within a second.
+func beatingNow(t *testing.T, beats string) (n int) {
+	since := time.Now()
+	time.Sleep(time.Second)
+	files, err := filepath.Glob(filepath.Join(beats, "*-[0-9].*"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		if info, err := os.Stat(file); err == nil && info.ModTime().After(since) {
+			n++
+		}
+	}
+	return n
 }
 
 // beatsAt is where each of so many pods is, if all are Ready.

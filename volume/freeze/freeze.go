@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/renameio/v2"
+	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/labels"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
@@ -21,13 +22,15 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// Config is what [Pods] need; all of it is required.
+// Config is what [Pods] need.
 type Config struct {
 	File    string // names what is frozen; its directory exists
 	Volumes corelisters.PersistentVolumeLister
 	// Sandboxes are those of this machine's pods that use a claim.
 	Sandboxes func(namespace, claim string) (all []*runtime.Sandbox, starting bool)
 	Freezer   func(*runtime.Sandbox) (podman.Freezer, error)
+	// Paused tells whether fencing has frozen a pod too, so that it must not be thawed. nil: never.
+	Paused func(podman.Freezer) bool
 }
 
 // Pods freezes and thaws the pods of this machine. Its methods may be called concurrently.
@@ -67,12 +70,26 @@ func (f *Pods) Freeze(ctx context.Context, name string) (thaw func() error, any 
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
+	var locks []*os.File
+	release := func() error {
+		for _, lock := range locks {
+			lock.Close()
+		}
+		return f.note(all, -1)
+	}
 	for _, one := range all {
-		if err := one.Freeze(ctx); err != nil {
-			return nil, false, errors.Join(err, f.note(all, -1))
+		lock, err := os.Open(string(one))
+		if err == nil { // fencing does not thaw a freezer that is locked
+			locks, err = append(locks, lock), unix.Flock(int(lock.Fd()), unix.LOCK_SH)
+		}
+		if err == nil {
+			err = one.Hold(ctx)
+		}
+		if err != nil {
+			return nil, false, errors.Join(err, release())
 		}
 	}
-	return func() error { return errors.Join(f.note(all, -1), f.noneBut(name, running)) }, len(all) > 0, nil
+	return func() error { return errors.Join(release(), f.noneBut(name, running)) }, len(all) > 0, nil
 }
 
 // noneBut is an error if a sandbox other than the known ones runs with a volume.
@@ -118,7 +135,7 @@ func (f *Pods) note(all []podman.Freezer, more int) error {
 	for _, one := range all {
 		if f.frozen[one] += more; f.frozen[one] == 0 {
 			delete(f.frozen, one)
-			errs = append(errs, one.Thaw())
+			errs = append(errs, f.thaw(one))
 		}
 	}
 	switch len(f.frozen) {
@@ -134,6 +151,13 @@ func (f *Pods) note(all []podman.Freezer, more int) error {
 	return errors.Join(append(errs, err)...)
 }
 
+func (f *Pods) thaw(one podman.Freezer) error {
+	if f.cfg.Paused != nil && f.cfg.Paused(one) {
+		return nil
+	}
+	return one.Thaw()
+}
+
 // thawLeft lets go on what a daemon has left frozen.
 func (f *Pods) thawLeft() error {
 	data, err := os.ReadFile(f.cfg.File)
@@ -145,7 +169,7 @@ func (f *Pods) thawLeft() error {
 		err = json.Unmarshal(data, &left)
 	}
 	for one := range left {
-		err = errors.Join(err, one.Thaw())
+		err = errors.Join(err, f.thaw(one))
 	}
 	if err != nil {
 		return fmt.Errorf("let pods go on that stood still: %w", err)

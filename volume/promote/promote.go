@@ -89,8 +89,8 @@ func chooseCopies(costs inventory.Promotion, peer string) (chosen []inventory.Co
 	return chosen, nil
 }
 
-// promotionTime is well above the time in which the lease of a peer ends.
-const promotionTime = time.Minute
+// promotionTime is well above the time in which the lease of a peer ends, also after a planned restart.
+const promotionTime = 3 * time.Minute
 
 // Run asks for the promotion in the caller's process, without a lock, and waits for it. What has not happened by then is
 // taken back.
