@@ -30,6 +30,11 @@ var ErrUnfinished = errors.New("the archive was only partly unpacked")
 //
 // A directory for which Settle returns [ErrUnfinished] counts as empty, and stays unfinished until a call succeeds.
 func Stage(ctx context.Context, r io.Reader, dir string) error {
+	return StageAwaited(ctx, r, dir, func() bool { return false })
+}
+
+// StageAwaited is [Stage], but a failure leaves the directory unfinished if somebody waits for the files by then.
+func StageAwaited(ctx context.Context, r io.Reader, dir string, awaited func() bool) error {
 	top, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
@@ -42,7 +47,7 @@ func Stage(ctx context.Context, r io.Reader, dir string) error {
 	switch err := readAndCommit(ctx, r, top); {
 	case err == nil:
 		return nil
-	case again:
+	case again || awaited():
 		return errors.Join(err, emptyDirectory(top, unpacking))
 	default:
 		return errors.Join(err, top.RemoveAll(unpacking))

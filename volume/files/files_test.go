@@ -165,6 +165,24 @@ func TestNobodyGetsAnInterruptedImport(t *testing.T) {
 	}
 }
 
+func TestAWaitingPodGetsNoEmptyVolumeFromAFailedImport(t *testing.T) {
+	s, pod := newSite(t, false), &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "db-0"}}
+	pod.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{
+		PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data"},
+	}}}
+	s.fill(readFunc(func() error {
+		_, err := s.cfg.Client.CoreV1().Pods("shop").Create(t.Context(), pod, metav1.CreateOptions{})
+		return cmp.Or(err, errors.New("cut off"))
+	}), "cut off", 1)
+	if err := s.mount(); !errors.Is(err, errUnfinished) {
+		t.Errorf("after the failure: %v", err)
+	}
+	s.cfg.Agent = usedBy("db-0")
+	if s.fill(http.NoBody, "<nil>", 1); s.mount() != nil {
+		t.Errorf("after another import: %v", s.mount())
+	}
+}
+
 // An earlier version gives a pod the volume of an interrupted import.
 func TestFilesBesideAnInterruptedImportStay(t *testing.T) {
 	s := newSite(t, false)

@@ -15,6 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 	"github.com/rundigitalplatform/rookery/volume/shelf"
@@ -59,8 +60,8 @@ func (v *Volumes) Filling() []string {
 	return slices.Collect(maps.Keys(v.fills.claims))
 }
 
-// Fill unpacks an archive into an empty volume whose home this is. It is whole then, or empty again. If this
-// peer does not live to see either, nobody gets the volume until another call has succeeded.
+// Fill unpacks an archive into an empty volume whose home this is. It is whole then, or empty again. If it
+// fails while a pod waits, or this peer dies meanwhile, nobody gets the volume until another call has succeeded.
 func (v *Volumes) Fill(ctx context.Context, name string, r io.Reader) error {
 	pv, err := v.cfg.Client.CoreV1().PersistentVolumes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -89,7 +90,7 @@ func (v *Volumes) Fill(ctx context.Context, name string, r io.Reader) error {
 			return err
 		}
 	}
-	if err := archive.Stage(ctx, r, path); err != nil {
+	if err := archive.StageAwaited(ctx, r, path, func() bool { return v.podMayWait(ctx, pv) }); err != nil {
 		return explainQuota(err)
 	}
 	moved := v.Moving()
@@ -147,6 +148,18 @@ func (v *Volumes) Guard(freeze shelf.Freeze) shelf.Freeze {
 			return thaw()
 		}, any, nil
 	}
+}
+
+// podMayWait is false only if it is known that no pod of any peer wants a volume. ctx may have ended.
+func (v *Volumes) podMayWait(ctx context.Context, pv *v1.PersistentVolume) bool {
+	ref := pv.Spec.ClaimRef
+	if ref == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
+	defer cancel()
+	pods, err := claims.Pods(ctx, v.cfg.Client, ref.Namespace, ref.Name)
+	return err != nil || len(pods) > 0
 }
 
 // unused is an error if a pod of this peer uses a volume.
