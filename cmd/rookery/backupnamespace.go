@@ -88,7 +88,7 @@ func restorePart(c *cobra.Command, o *restoreOptions, file restore.File, progres
 		return err
 	}
 	tellNewerKept(ctx, client, contents.Made, request, plan, out)
-	if goOn, err := o.consent(c.InOrStdin(), out, plan, request); !goOn {
+	if goOn, err := o.consent(interruptible(c.Context(), c.InOrStdin()), out, plan, request); !goOn {
 		return err
 	}
 	return o.applyPart(ctx, cluster, plan, request, o.filler(client, file, progress.around(out)))

@@ -102,7 +102,7 @@ func askHidden(c *cobra.Command, prompt string) (string, error) {
 
 // readPassphrase reads the first line of a file, or of standard input for "-".
 func readPassphrase(c *cobra.Command, path string) (string, error) {
-	text, err := cli.ReadText(path, c.InOrStdin())
+	text, err := cli.ReadText(path, interruptible(c.Context(), c.InOrStdin()))
 	line, _, _ := strings.Cut(text, "\n")
 	if err == nil && line == "" {
 		err = fmt.Errorf("%s has no passphrase in its first line", path)

@@ -110,7 +110,7 @@ func loadImage(c *cobra.Command, path, peer string, each func(admin.ImageResult)
 			fault = sync.OnceValue(func() error { return archiveFault(io.NewSectionReader(file, 0, size)) })
 		}
 	}
-	archive := bufio.NewReader(in)
+	archive := bufio.NewReader(interruptible(c.Context(), in))
 	if err := looksLikeArchive(name, archive); err != nil {
 		return err
 	}

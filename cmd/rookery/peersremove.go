@@ -29,7 +29,7 @@ would be left behind, it asks first when it is run at a terminal.`,
 			}
 			r := peerRemoval{client: client, name: peerArgument(args[0]), out: c.OutOrStdout(), errOut: c.ErrOrStderr()}
 			if in := c.InOrStdin(); !yes && cli.IsTerminal(in) {
-				r.answers = in
+				r.answers = interruptible(c.Context(), in)
 			}
 			return r.run(c.Context())
 		}}

@@ -35,7 +35,7 @@ that comes back. What only others had is gone, so choose the survivor with the h
 				if !yes {
 					fmt.Fprint(c.OutOrStdout(), "Are the missing peers off or destroyed, and not only out of reach? (yes/no) ")
 				}
-				return yes || cli.Agreed(c.InOrStdin())
+				return yes || cli.Agreed(interruptible(c.Context(), c.InOrStdin()))
 			})
 		}}
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")

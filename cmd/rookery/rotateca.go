@@ -49,7 +49,7 @@ If a machine was stolen, take it out first: rookery peers remove NAME.`,
 			}
 			if !yes && (!running || finish) {
 				fmt.Fprint(out, caWarning(now, until))
-				if !cli.Agreed(c.InOrStdin()) {
+				if !cli.Agreed(interruptible(c.Context(), c.InOrStdin())) {
 					return cli.ErrNotAgreed
 				}
 			}

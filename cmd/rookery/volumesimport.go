@@ -33,10 +33,11 @@ the pods. A claim that waits for its first pod gets its volume at once.
 				return err
 			}
 		}
-		progress := &meter{errOut: c.ErrOrStderr()}
-		file = progress.watch(namespace+"/"+claim, size, file)
 		defer file.Close()
-		archive, err := transfer.Decompress(file)
+		progress := &meter{errOut: c.ErrOrStderr()}
+		in := progress.watch(namespace+"/"+claim, size, io.NopCloser(interruptible(c.Context(), file)))
+		defer in.Close()
+		archive, err := transfer.Decompress(in)
 		if err != nil {
 			return fmt.Errorf("read %s: %w", args[0], err)
 		}
