@@ -7,6 +7,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
+
+	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/apiserver/pkg/endpoints/request"
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/damage"
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
@@ -101,17 +105,29 @@ func (s *Server) passOn(ctx context.Context, peer, volume string, w io.Writer) e
 
 // fillVolume unpacks a tar archive on the peer that has the volume.
 func (s *Server) fillVolume(w http.ResponseWriter, r *http.Request) {
-	name := r.PathValue("volume")
-	home, err := s.Volumes.Home(r.Context(), name)
+	ctx, name := withOriginalUser(r), r.PathValue("volume")
+	home, err := s.Volumes.Home(ctx, name)
 	if err == nil && home == s.Self {
-		err = s.Volumes.Fill(r.Context(), name, r.Body)
+		err = s.Volumes.Fill(ctx, name, r.Body)
 	} else if err == nil {
 		var c *Client
 		if c, err = s.peer(home); err == nil {
-			err = c.FillVolume(r.Context(), name, r.Body)
+			err = c.FillVolume(ctx, name, r.Body)
 		}
 	}
 	s.reply(w, struct{}{}, err)
+}
+
+// originalUser is the query parameter in which a peer names the user whose archive it forwards.
+const originalUser = "user"
+
+// withOriginalUser returns a request's context with that user, for the operation's record. Only a peer is believed.
+func withOriginalUser(r *http.Request) context.Context {
+	sender, known := request.UserFrom(r.Context())
+	if name := r.URL.Query().Get(originalUser); name != "" && known && slices.Contains(sender.GetGroups(), user.NodesGroup) {
+		return request.WithUser(r.Context(), &user.DefaultInfo{Name: name})
+	}
+	return r.Context()
 }
 
 // Volumes lists the persistent volumes.
@@ -155,7 +171,11 @@ func (b archiveBody) Read(p []byte) (int, error) {
 
 // FillVolume unpacks a tar archive into an empty volume that no pod uses.
 func (c *Client) FillVolume(ctx context.Context, volume string, archive io.Reader) error {
-	resp, err := c.open(ctx, http.MethodPut, "archives/"+url.PathEscape(volume), io.NopCloser(archive))
+	path := "archives/" + url.PathEscape(volume)
+	if sender, forwarded := request.UserFrom(ctx); forwarded {
+		path += "?" + originalUser + "=" + url.QueryEscape(sender.GetName())
+	}
+	resp, err := c.open(ctx, http.MethodPut, path, io.NopCloser(archive))
 	if errors.As(err, new(*peerhttp.Unanswered)) && ctx.Err() == nil {
 		return fmt.Errorf("%w\nRun the command again when that peer is back: no pod sees an incomplete copy", err)
 	}

@@ -7,6 +7,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/apiserver/pkg/endpoints/request"
 )
 
 func TestAnArchiveThatItsPeerDoesNotSurviveIsExplained(t *testing.T) {
@@ -28,5 +31,21 @@ func TestAnArchiveThatItsPeerDoesNotSurviveIsExplained(t *testing.T) {
 	defer files.Close()
 	if _, err := io.ReadAll(files); !strings.Contains(fmt.Sprint(err), "peer has stopped sending") {
 		t.Errorf("read: %v", err)
+	}
+}
+
+func TestOnlyAPeerNamesTheUserOfAnImport(t *testing.T) {
+	for group, want := range map[string]string{user.NodesGroup: "ann & bob", user.SystemPrivilegedGroup: "sender"} {
+		home := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			r = r.WithContext(request.WithUser(r.Context(), &user.DefaultInfo{Name: "sender", Groups: []string{group}}))
+			if got, _ := request.UserFrom(withOriginalUser(r)); got.GetName() != want {
+				t.Errorf("from %s it is %s, want %s", group, got.GetName(), want)
+			}
+		}))
+		defer home.Close()
+		ctx := request.WithUser(t.Context(), &user.DefaultInfo{Name: "ann & bob"})
+		if err := (&Client{Base: home.URL, HTTP: home.Client()}).FillVolume(ctx, "pv", http.NoBody); err != nil {
+			t.Error(err)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/endpoints/request"
 
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/executor"
@@ -33,6 +34,9 @@ func (v *Volumes) fill(ctx context.Context, name string, archive io.Reader) erro
 	}
 	op := operation.New(operation.Import, "Import files into "+record.Claim, nil, record.Claim)
 	op.Irrevocable = "end the command that sends the files instead"
+	if sender, known := request.UserFrom(ctx); known {
+		op.User = sender.GetName()
+	}
 	return v.execute(ctx, op, executor.Plan{Commit: func(ctx context.Context, _ *executor.Run) error {
 		err := v.Files.Fill(ctx, name, archive)
 		if apierrors.IsConflict(err) { // the archive cannot be read twice

@@ -15,6 +15,18 @@ import (
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
+func TestEachInlineOperationHasItsOwnRecord(t *testing.T) {
+	store, op := NewStore(raftstore.NewMemory(), "h1"), operation.New(operation.Import, "import", nil, "shop/db")
+	for range 2 {
+		if err := store.Do(t.Context(), slog.New(slog.DiscardHandler), op, executor.Plan{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if all, err := store.List(); err != nil || len(all) != 2 {
+		t.Errorf("got %+v, %v", all, err)
+	}
+}
+
 // A lock must not outlive its call, and a call must not go on without its lock.
 func TestAnInlineOperationEndsWithItsDaemon(t *testing.T) {
 	for _, fault := range []string{"none", "restart", "death", "unnoticed death", "cancel"} {
