@@ -101,6 +101,7 @@ func (t tracker) see(s sight) (all []admin.Problem) {
 // complete fills in the defaults of a problem, and bounds it.
 func complete(p admin.Problem) admin.Problem {
 	p.What, p.Story = printable.Cut(p.What, maxText), printable.Cut(p.Story, maxText)
+	p.Redacted = printable.Cut(p.Redacted, maxText)
 	p.ID, p.Severity, p.Patience = cmp.Or(p.ID, p.What), cmp.Or(p.Severity, admin.Warning), cmp.Or(p.Patience, defaultPatience)
 	return p.WithObject()
 }

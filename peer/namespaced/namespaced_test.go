@@ -45,6 +45,7 @@ func twoTenants(t *testing.T) Cluster {
 			ID: "service/shop/own/published", Object: admin.ObjectOf("Service", "shop/own"), Since: now,
 			What: "Service shop/own does not answer at 80, which Service secret/x has published before; 81, of pod secret/y",
 		},
+		{What: "secret", Redacted: "own", Object: admin.ObjectOf("Service", "shop/own"), Since: now},
 		{What: "secret", Object: admin.ObjectOf("Service", "shop2/x"), Since: now},
 		{What: "secret", Object: admin.ObjectOf(admin.KindPeer, "shop"), Since: now},
 	}

@@ -1,11 +1,10 @@
 package namespaced
 
 import (
+	"cmp"
 	"context"
 	"net/http"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
@@ -41,22 +40,17 @@ func within(namespace string, all []admin.Problem) []admin.Problem {
 		if p.Object.Namespace != namespace {
 			continue
 		}
-		if strings.HasSuffix(p.ID, "/published") {
-			p.What = withoutOthers(namespace, p.What)
-		}
+		p.What, p.Redacted = redacted(p), ""
 		own = append(own, p)
 	}
 	return own
 }
 
-// withoutOthers takes out of the problem of a published port which object of another namespace has that port. No other
-// problem names what the namespace's own objects and events do not.
-func withoutOthers(namespace, what string) string {
-	named := regexp.MustCompile(`\b(Service|pod) ([a-z0-9-]+)/[a-z0-9.-]+`)
-	return named.ReplaceAllStringFunc(what, func(object string) string {
-		if parts := named.FindStringSubmatch(object); parts[2] != namespace {
-			return "a " + parts[1] + " of another namespace"
-		}
-		return object
-	})
+// redacted returns what a problem tells the users of its namespace. Only that of a published port names what their own
+// objects and events do not, and an earlier version has not redacted it.
+func redacted(p admin.Problem) string {
+	if name := p.Object.Namespace + "/" + p.Object.Name; p.Redacted == "" && p.ID == "service/"+name+"/published" {
+		return "Service " + name + " does not answer at a published port: an administrator sees why in `rookery status`"
+	}
+	return cmp.Or(p.Redacted, p.What)
 }

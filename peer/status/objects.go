@@ -133,6 +133,9 @@ func (c comparison) about(kind string, obj metav1.Object, p admin.Problem) admin
 		name = obj.GetNamespace() + "/" + name
 	}
 	p.ID, p.What = strings.TrimSuffix(lower+"/"+name+"/"+p.ID, "/"), kind+" "+name+" "+p.What
+	if p.Redacted != "" {
+		p.Redacted = kind + " " + name + " " + p.Redacted
+	}
 	p.Object = objectOf(kind, obj)
 	if p.Do == "" {
 		p.See, p.Do = admin.SeeEvents, "check its settings and events: "+command("describe "+lower, obj)

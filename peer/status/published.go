@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/published"
@@ -21,16 +22,17 @@ func (c comparison) publishedPorts() (all []admin.Problem) {
 		}
 		ports, err := published.Of(s)
 		if err != nil {
+			what := "publishes nothing: " + err.Error()
 			all = append(all, c.about("Service", s, admin.Problem{
-				ID: "published", What: "publishes nothing: " + err.Error(),
+				ID: "published", What: what, Redacted: what,
 				Do: "correct the annotation: " + command("edit service", s),
 			}))
 			continue
 		}
-		if lost := c.lostPorts(s, ports); len(lost) > 0 {
+		if lost := c.lostPorts(s, ports, false); lost != "" {
 			all = append(all, c.about("Service", s, admin.Problem{
 				ID: "published", Early: admin.Hidden, Patience: settleTime,
-				What: "does not answer at " + strings.Join(lost, "; "), Do: "give one of the two another port",
+				What: lost, Redacted: c.lostPorts(s, ports, true), Do: "give one of the two another port",
 			}))
 		}
 		if port, ok := c.ingressPort(ports); ok {
@@ -45,30 +47,39 @@ func (c comparison) publishedPorts() (all []admin.Problem) {
 	return all
 }
 
-// lostPorts says which of the Service's ports something else gets.
-func (c comparison) lostPorts(s *corev1.Service, ports []published.Port) (lost []string) {
-	check := func(theirs []published.Port, format string, args ...any) {
+// lostPorts says which of the Service's ports something else gets; "": none. With redact, it names no object of
+// another namespace.
+func (c comparison) lostPorts(s *corev1.Service, ports []published.Port, redact bool) string {
+	var lost []string
+	check := func(theirs []published.Port, format, kind string, holder metav1.Object) {
 		for _, port := range theirs {
 			if both, clash := port.OverlapAny(ports); clash {
-				lost = append(lost, both.String()+fmt.Sprintf(format, args...))
+				name := kind + " " + holder.GetNamespace() + "/" + holder.GetName()
+				if redact && holder.GetNamespace() != s.Namespace {
+					name = "a " + kind + " of another namespace"
+				}
+				lost = append(lost, both.String()+fmt.Sprintf(format, name))
 				return
 			}
 		}
 	}
 	for _, other := range c.Services {
-		check(published.NodePorts(other), ", a node port of Service %s/%s", other.Namespace, other.Name)
+		check(published.NodePorts(other), ", a node port of %s", "Service", other)
 		if published.Precedence(other, s) < 0 {
 			theirs, _ := published.Of(other) // with an error it has none
-			check(theirs, ", which Service %s/%s has published before", other.Namespace, other.Name)
+			check(theirs, ", which %s has published before", "Service", other)
 		}
 	}
 	for _, pod := range c.Pods {
 		if pod.Spec.NodeName != "" && !pod.Spec.HostNetwork { // else it is a program of its machine
-			check(published.HostPorts(pod), " of %s, a hostPort of pod %s/%s", pod.Spec.NodeName, pod.Namespace, pod.Name)
+			check(published.HostPorts(pod), " of "+pod.Spec.NodeName+", a hostPort of %s", "pod", pod)
 		}
 	}
+	if len(lost) == 0 {
+		return ""
+	}
 	slices.Sort(lost)
-	return lost
+	return "does not answer at " + strings.Join(lost, "; ")
 }
 
 // ingressPort is one of the ports at which a peer would serve Ingresses.

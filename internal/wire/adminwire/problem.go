@@ -27,6 +27,8 @@ type Problem struct {
 	Crashed Object `json:"crashed,omitzero"`
 	// Failover: Do advises the failover of a volume, which takes a quorum.
 	Failover bool `json:"failover,omitempty"`
+	// Redacted is What for the users of Object's namespace, if What may name objects of others.
+	Redacted string `json:"redacted,omitempty"`
 	// Story is shown in place of What if a peer has failed: what runs, what has moved, and what is at risk.
 	Story string `json:"story,omitempty"`
 	// Moved is how many applications the story says have moved.
