@@ -2,11 +2,9 @@ package storage
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -22,9 +20,6 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 )
-
-// heldFor begins the hold of a Source that restores have set. The IDs of their operations follow.
-const heldFor = "data is being restored, by operation "
 
 // hold keeps the Sources of a restore's namespace on hold, so that no update begins in the middle. That is done with the
 // user's rights, and a hold that a person has set stays as it is.
@@ -88,15 +83,11 @@ func (h hold) setOne(ctx context.Context, object *unstructured.Unstructured, hel
 	held = held && slices.ContainsFunc(source.Status.Inventory, func(item delivery.Item) bool {
 		return item.Namespace == h.namespace
 	})
-	next := holdWith(source.Spec.Hold, h.run.Operation.ID, held)
-	if next == source.Spec.Hold {
+	next, changed := holdersOf(source.Spec.Hold, source.Annotations[heldByAnnotation]).with(h.run.Operation.ID, held)
+	if !changed {
 		return nil
 	}
-	spec := map[string]any{"hold": nil}
-	if next != "" {
-		spec["hold"] = next
-	}
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": source.ResourceVersion}, "spec": spec})
+	patch, err := next.patch(source.ResourceVersion)
 	if err == nil {
 		_, err = h.sources.Namespace(source.Namespace).Patch(ctx, source.Name, types.MergePatchType, patch, metav1.PatchOptions{})
 	}
@@ -104,21 +95,4 @@ func (h hold) setOne(ctx context.Context, object *unstructured.Unstructured, hel
 		fmt.Fprintf(h.run, "Source %s is on hold until the restore ends.\n", source.Name)
 	}
 	return err
-}
-
-// holdWith returns a Source's hold with an operation, or without it.
-func holdWith(hold, id string, held bool) string {
-	list, ours := strings.CutPrefix(hold, heldFor)
-	ids := strings.Fields(list)
-	switch {
-	case hold != "" && !ours, slices.Contains(ids, id) == held:
-		return hold
-	case held:
-		ids = append(ids, id)
-	case len(ids) == 1:
-		return ""
-	default:
-		ids = slices.DeleteFunc(ids, func(other string) bool { return other == id })
-	}
-	return heldFor + strings.Join(ids, " ")
 }

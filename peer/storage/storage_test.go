@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -23,6 +24,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/backup/backuptest"
+	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/peer/caller"
@@ -197,12 +199,30 @@ func TestRestorePointsOfAUserOfOneNamespace(t *testing.T) {
 }
 
 func TestHoldOfASource(t *testing.T) {
-	both := holdWith(holdWith(holdWith("", "a", true), "b", true), "a", true)
-	if one := holdWith(both, "a", false); one != heldFor+"b" || holdWith(one, "b", false) != "" {
-		t.Errorf("%q, then %q", both, one)
-	}
-	if got := holdWith(holdWith("stocktaking", "a", true), "a", false); got != "stocktaking" {
-		t.Errorf("a person's hold has become %q", got)
+	const byA = `{"operations":["a"],"hold":"any words"}`
+	for name, tt := range map[string]struct{ hold, annotation, steps, want string }{
+		"two restores":           {"", "", "+a +b +a -a", legacyHold + "b"},
+		"both have ended":        {"", "", "+a +b -a -b", ""},
+		"reworded":               {"any words", byA, "-a", ""},
+		"a person's":             {"stocktaking", "", "+a -a", "stocktaking"},
+		"replaced by a person":   {"stocktaking", byA, "-a", "stocktaking"},
+		"ended by a person":      {"", byA, "+b -b", ""},
+		"by an earlier version":  {legacyHold + "a b", "", "-a -b", ""},
+		"joined by that version": {legacyHold + "a b", byA, "-a", legacyHold + "b"},
+	} {
+		for step := range strings.FieldsSeq(tt.steps) {
+			if next, changed := holdersOf(tt.hold, tt.annotation).with(step[1:], step[0] == '+'); changed {
+				var source delivery.Source
+				patch, err := next.patch("1")
+				if err := errors.Join(err, json.Unmarshal(patch, &source)); err != nil {
+					t.Fatal(err)
+				}
+				tt.hold, tt.annotation = source.Spec.Hold, source.Annotations[heldByAnnotation]
+			}
+		}
+		if tt.hold != tt.want || tt.hold == "" && tt.annotation != "" {
+			t.Errorf("%s: the hold is %q (%s), want %q", name, tt.hold, tt.annotation, tt.want)
+		}
 	}
 }
 

@@ -153,6 +153,7 @@ func managedKeys() []key {
 		annotation("delivery.rookery.io/hook-run"),
 		label("delivery.rookery.io/digest", "Secret"),
 		annotation("delivery.rookery.io/request", "Source"),
+		annotation("delivery.rookery.io/held-by", "Source"),
 		annotation("rookery.io/folder", claim),
 		annotation("rookery.io/folder-request", claim),
 		label("rookery.io/folder-of", "VolumeSnapshot"),
