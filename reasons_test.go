@@ -1,8 +1,13 @@
 package rookery
 
 import (
+	"cmp"
 	"go/ast"
+	"go/parser"
+	"go/token"
 	"go/types"
+	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,58 +20,131 @@ var readsMessages = map[string][]string{
 		"cmd/kubectl/successors.go", "compose/deploy/obstacle.go", "compose/deploy/rehearse.go", "delivery/apply/needs.go",
 		"delivery/apply/pods.go", "delivery/apply/yield.go", "peer/status/obstacle.go",
 	},
-	"Kubernetes' exec protocol passes the runtime's error on as text": {"compose/deploy/exec.go"},
-	"Podman, tar, mount, ssh, nft and a Go program that dies only print": {
+	"Kubernetes' exec protocol passes the runtime's error on as text":      {"compose/deploy/exec.go"},
+	"the last release stores the restores that hold a Source only as text": {"peer/storage/holders.go"},
+	"Podman, tar, mount, restic, ssh, nft and a Go program that dies only print": {
 		"runtime/podman/", "node/plugins.go", "compose/deploy/copy.go", "internal/host/nas/helper.go", "machines/ssh.go",
-		"network/firewall.go", "delivery/supervise/relay.go",
+		"network/firewall.go", "delivery/supervise/relay.go", "backup/restic/save.go",
 	},
 	"the libraries for YAML, Compose, Kustomize and JSON Schema have untyped errors": {
-		"alert/notify/decode.go", "cmd/kubectl/duplicates.go", "compose/load/", "delivery/render/",
+		"alert/notify/decode.go", "cmd/kubectl/duplicates.go", "compose/load/", "delivery/render/", "delivery/document/document.go",
 	},
-	"it only shortens what is shown": {
+	"it is a user's argument or file, and no message": {
+		"cmd/rookery/volumesrestore.go", "ingress/annotations/snippets.go", "internal/compose/folders/lag.go",
+	},
+	"it only shortens or rewords what is shown": {
 		"alert/notify/message.go", "compose/deploy/wait.go", "delivery/fetch/checkout.go", "internal/objects/health/verdict.go",
-		"node/register.go", "peer/status/incident.go", "prefetch/prefetch.go",
+		"node/register.go", "peer/status/incident.go", "prefetch/prefetch.go", "cmd/rookery/configload.go",
+		"delivery/apply/errors.go", "delivery/plan/failures.go",
 	},
 }
 
+// readsOwnWords are the files that may search for a phrase that Rookery writes too, with the reason.
+var readsOwnWords = map[string]string{
+	"peer/status/obstacle.go":      "the node repeats the kubelet's standard messages",
+	"delivery/render/kustomize.go": "Kustomize has the same words",
+}
+
 var (
-	search  = regexp.MustCompile(`^(strings|bytes)\.(Contains|Index|LastIndex|(Has|Cut)(Pre|Suf)fix|Cut)$|\.(Match|Find\w*)String\w*$`)
-	message = regexp.MustCompile(`\.Error\(\)|\.(Message|What|Do|Why|Note|Story|Cause|Detail|Waiting|Waits)\b|\b(message\w*|why|said)\b`)
-	phrase  = regexp.MustCompile(`^".*[a-z]{2} [a-z]{2}.*"$`)
+	textSearch   = regexp.MustCompile(`^(strings|bytes)\.(Contains|Index|LastIndex|(Has|Cut)(Pre|Suf)fix|Cut)$`)
+	regexpSearch = regexp.MustCompile(`\.(Match|Find\w*|ReplaceAll\w*)String\w*$`)
+	message      = regexp.MustCompile(
+		`\.Error\(\)|\.(Message|What|Do|Why|Note|Story|Cause|Detail|Waiting|Waits|Hold)\b|\b(message\w*|what|why|said)\b`)
+	phrase     = regexp.MustCompile(`[a-z]{2} [a-z]{2}`)
+	longPhrase = regexp.MustCompile(`[a-z]{2,}( [a-z]+){2,}`)
 )
 
 // A message may be reworded, and may quote anything. This finds a search in what is named like one, or for a phrase.
 func TestNothingDecidesByTheWordsOfAMessage(t *testing.T) {
-	needed := map[string]bool{}
-	each(t, func(path string, file *ast.File) {
-		ast.Inspect(file, func(n ast.Node) bool {
-			call, is := n.(*ast.CallExpr)
-			if !is || strings.Contains(path, "test/") || !searchesMessage(call) {
-				return true
-			}
-			for _, places := range readsMessages {
-				if i := slices.IndexFunc(places, func(place string) bool { return strings.HasPrefix(path, place) }); i >= 0 {
-					needed[places[i]] = true
-					return true
-				}
-			}
-			t.Errorf("%s: %s: decide by a typed reason or a field; if the text is another program's, add the file to readsMessages",
-				path, types.ExprString(call))
-			return true
-		})
-	})
-	for _, places := range readsMessages {
-		for _, place := range places {
-			if !needed[place] {
-				t.Errorf("%s searches no message: remove it from readsMessages", place)
-			}
+	w, needed := wording{named: map[string]string{}}, map[string]bool{}
+	each(t, w.read)
+	places := slices.Concat(slices.Collect(maps.Values(readsMessages))...)
+	for _, s := range w.messageSearches() {
+		i := slices.IndexFunc(places, func(place string) bool { return strings.HasPrefix(s.path, place) })
+		if i < 0 {
+			t.Errorf("%s: %s is searched for %s: decide by a typed reason or a field; if the text is another program's, "+
+				"add the file to readsMessages", s.path, s.text, s.pattern)
+			continue
+		}
+		if needed[places[i]] = true; w.writes(s.pattern) && readsOwnWords[s.path] == "" {
+			t.Errorf("%s: %s is in one of our own errors: decide by its type", s.path, s.pattern)
+		}
+	}
+	for _, place := range places {
+		if !needed[place] {
+			t.Errorf("%s searches no message: remove it from readsMessages", place)
 		}
 	}
 }
 
-func searchesMessage(call *ast.CallExpr) bool {
-	if len(call.Args) == 0 || !search.MatchString(types.ExprString(call.Fun)) {
-		return false
+func TestSearchesInMessagesAreFound(t *testing.T) {
+	for code, want := range map[string]struct{ found, own bool }{
+		`strings.HasPrefix(name, "pvc-")`:                                          {},
+		`strings.Contains(err.Error(), "denied")`:                                  {found: true},
+		`const held = "is being restored"; strings.CutPrefix(s, held)`:             {found: true},
+		`re := regexp.MustCompile("pod .*"); re.ReplaceAllStringFunc(what, hide)`:  {found: true},
+		`var re = regexp.MustCompile("exec in container (.*)"); re.MatchString(s)`: {found: true, own: true},
+	} {
+		file, err := parser.ParseFile(token.NewFileSet(), "", `package p; func f() { fmt.Errorf("exec in container %s"); `+code+"}", 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := wording{named: map[string]string{}}
+		w.read("p/p.go", file)
+		if got := w.messageSearches(); (len(got) == 1) != want.found || want.found && w.writes(got[0].pattern) != want.own {
+			t.Errorf("%s: got %v, want %+v", code, got, want)
+		}
 	}
-	return message.MatchString(types.ExprString(call.Args[0])) || phrase.MatchString(types.ExprString(call.Args[len(call.Args)-1]))
+}
+
+// wording is what the source says in errors, and what it searches for. All strings are Go expressions.
+type wording struct {
+	errors   []string
+	searches []search
+	named    map[string]string // the values of declared constants and variables, by DIRECTORY.NAME
+}
+
+type search struct{ path, text, pattern string }
+
+func (w *wording) read(path string, file *ast.File) {
+	if strings.Contains(path, "test/") {
+		return
+	}
+	for node := range ast.Preorder(file) {
+		if spec, is := node.(*ast.ValueSpec); is {
+			for i, value := range spec.Values {
+				w.named[filepath.Dir(path)+"."+spec.Names[i].Name] = types.ExprString(value)
+			}
+		}
+		call, is := node.(*ast.CallExpr)
+		if !is || len(call.Args) == 0 {
+			continue
+		}
+		switch name, first := types.ExprString(call.Fun), types.ExprString(call.Args[0]); {
+		case name == "fmt.Errorf" || name == "errors.New":
+			w.errors = append(w.errors, first)
+		case textSearch.MatchString(name):
+			w.searches = append(w.searches, search{path, first, types.ExprString(call.Args[len(call.Args)-1])})
+		case regexpSearch.MatchString(name):
+			w.searches = append(w.searches, search{path, first, regexpSearch.ReplaceAllString(name, "")})
+		}
+	}
+}
+
+// messageSearches returns the searches in messages, with values in place of their patterns' names.
+func (w *wording) messageSearches() (found []search) {
+	for _, s := range w.searches {
+		s.pattern = cmp.Or(w.named[filepath.Dir(s.path)+"."+s.pattern], w.named[s.pattern], s.pattern)
+		if message.MatchString(s.text) || phrase.MatchString(s.pattern) {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+// writes tells whether a pattern has a phrase of three words or more that an error has too.
+func (w *wording) writes(pattern string) bool {
+	return slices.ContainsFunc(longPhrase.FindAllString(pattern, -1), func(words string) bool {
+		return slices.ContainsFunc(w.errors, func(text string) bool { return strings.Contains(text, words) })
+	})
 }

@@ -46,8 +46,9 @@ func notStarted(reason string) error {
 	return &ExitError{Code: 126, Reason: reason}
 }
 
-// runtimeError finds the cause in what the API says of an exec that the runtime has refused.
-var runtimeError = regexp.MustCompile(`(?s)exec in container \S+: (.*)`)
+// runtimeError finds the cause in what Kubernetes' streaming library says of an exec that the runtime has refused. Its
+// client drops all but that text. A clause that ends with the container's ID is left out.
+var runtimeError = regexp.MustCompile(`(?s)error executing command in container: (?:[^:]* [0-9a-f]+: )?(.*)`)
 
 // checkedWriter ends a stream at a failure to write, which client-go only logs: a dump would be cut in silence.
 type checkedWriter struct {

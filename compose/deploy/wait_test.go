@@ -77,7 +77,7 @@ func TestNotesAreMergedAndToldOnce(t *testing.T) {
 }
 
 func TestCommandsThatCannotStartHaveDockersCodes(t *testing.T) {
-	const api = "Internal error occurred: error executing command in container: exec in container 0a1b: "
+	const api = "Internal error occurred: error executing command in container: any words about 0a1b: "
 	for cause, code := range map[string]int{"executable file `x` not found in $PATH": 127, "Permission denied": 126} {
 		got, _ := errors.AsType[*ExitError](execError(errors.New(api+cause), "run x"))
 		if got == nil || *got != (ExitError{code, "run x: " + cause}) {
