@@ -69,7 +69,7 @@ type machine struct {
 func newMachine(t *testing.T) *machine {
 	fuse, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 	if err != nil || os.Geteuid() != 0 {
-		t.Skipf("this needs root and /dev/fuse: %v", err)
+		t.Fatalf("this needs root and /dev/fuse: %v", err)
 	}
 	fuse.Close()
 	server := httptest.NewTLSServer(http.HandlerFunc(peer))

@@ -97,7 +97,7 @@ func render(t *testing.T, dir string) (text string) {
 // inMemory is a directory whose syncfs does not wait for the writes of other tests.
 func inMemory(t *testing.T, dir string) string {
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, ""); err != nil {
-		t.Skipf("this needs a tmpfs: %v", err)
+		t.Fatalf("this needs a tmpfs: %v", err)
 	}
 	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
 	return dir

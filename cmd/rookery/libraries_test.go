@@ -51,7 +51,7 @@ func TestTimeZonesAreCarried(t *testing.T) {
 		return
 	}
 	if os.Geteuid() != 0 {
-		t.Skip("needs root to hide the machine's own")
+		t.Fatal("needs root to hide the machine's own")
 	}
 	hide := `for dir in /usr/share/zoneinfo /usr/share/lib/zoneinfo /usr/lib/locale/TZ /etc/zoneinfo; do [ ! -d $dir ] || mount -t tmpfs none $dir; done; exec "$0" "$@"`
 	cmd := exec.Command("unshare", "--mount", "sh", "-ec", hide, os.Args[0], "-test.run=^TestTimeZonesAreCarried$")

@@ -35,7 +35,7 @@ type site struct {
 
 func newSite(t *testing.T, await func(*v1.PersistentVolume)) *site {
 	if os.Geteuid() != 0 {
-		t.Skip("it takes root to give files away")
+		t.Fatal("it takes root to give files away")
 	}
 	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "app", Name: "data"}}
 	claim.Labels = map[string]string{compose.ClaimLabel: compose.DirectoryClaim}

@@ -128,7 +128,7 @@ func TestBuilderIsThePodmanOfThePeer(t *testing.T) {
 
 func TestABuildReadsWhatWasChecked(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("mounting needs root")
+		t.Fatal("mounting needs root")
 	}
 	top := t.TempDir()
 	app := top + "/app"

@@ -85,7 +85,7 @@ func TestAMountedDotEnvIsReviewed(t *testing.T) {
 
 func TestIncludesAreReadAsTheyWereChecked(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("mounting needs root")
+		t.Fatal("mounting needs root")
 	}
 	top, peer := t.TempDir(), t.TempDir()
 	t.Chdir(top)

@@ -41,7 +41,7 @@ func TestABorrowedPartIsNoLink(t *testing.T) {
 
 func TestAPersistentVolumeIsMountedAsItWasChecked(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("mounting needs root")
+		t.Fatal("mounting needs root")
 	}
 	m, data := New(t.TempDir(), &issuer{}, nil), t.TempDir()
 	m.UseDataDir(t.TempDir())

@@ -16,7 +16,7 @@ func TestAPodWaitsForALateMount(t *testing.T) {
 	dir, disk := t.TempDir(), t.TempDir()
 	mount := func() error { return unix.Mount("nas", disk, "tmpfs", 0, "") }
 	if err := mount(); err != nil {
-		t.Skip("cannot mount:", err)
+		t.Fatal("cannot mount:", err)
 	}
 	t.Cleanup(func() { _ = unix.Unmount(disk, 0) }) // unless the test has
 	pod := podOf(t, `

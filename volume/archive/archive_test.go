@@ -20,7 +20,7 @@ import (
 // TestRoundTrip makes the same files again.
 func TestRoundTrip(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("needs root, to give files owners")
+		t.Fatal("needs root, to give files owners")
 	}
 	from, to := t.TempDir(), t.TempDir()
 	at := func(name string) string { return filepath.Join(from, name) }

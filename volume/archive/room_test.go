@@ -152,7 +152,7 @@ func TestEveryCutIsNoticed(t *testing.T) {
 // Files that shared their blocks fit a file system that could not hold them apart.
 func TestSharedBlocksAreSharedAgain(t *testing.T) {
 	if _, err := exec.LookPath("mkfs.btrfs"); err != nil || os.Getuid() != 0 {
-		t.Skip("needs root and mkfs.btrfs")
+		t.Fatal("needs root and mkfs.btrfs")
 	}
 	from, top := t.TempDir(), t.TempDir()
 	sh(t, top, "truncate -s 120M disk; mkfs.btrfs -q disk; mkdir mnt; mount -o loop disk mnt")

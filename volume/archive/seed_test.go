@@ -15,7 +15,7 @@ import (
 func seedTree(t *testing.T, mode fs.FileMode, files ...string) string {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("it takes root to give files away")
+		t.Fatal("it takes root to give files away")
 	}
 	dir := t.TempDir()
 	err := os.Chmod(dir, mode)

@@ -68,7 +68,7 @@ func (p *peer) goOn(t *testing.T, farewell byte, dir string) {
 func mounted(t *testing.T, p *peer) string {
 	device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 	if err != nil || os.Geteuid() != 0 {
-		t.Skipf("this needs root and /dev/fuse: %v", err)
+		t.Fatalf("this needs root and /dev/fuse: %v", err)
 	}
 	device.Close()
 	umask, dir := syscall.Umask(0), t.TempDir()
@@ -105,7 +105,7 @@ cd ..; rm -r t shared; test -z "$(ls -A $V)"`)
 func TestFullDisk(t *testing.T) {
 	p := &peer{dir: t.TempDir()}
 	if err := syscall.Mount("tmpfs", p.dir, "tmpfs", 0, "size=64k"); err != nil {
-		t.Skipf("this needs a tmpfs: %v", err)
+		t.Fatalf("this needs a tmpfs: %v", err)
 	}
 	defer syscall.Unmount(p.dir, syscall.MNT_DETACH)
 	sh(t, mounted(t, p), "head -c 100000 /dev/zero 2>&1 >f | grep 'No space'")
