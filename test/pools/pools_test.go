@@ -75,11 +75,11 @@ func (s site) copied(host, claim, text string) {
 
 func TestPools(t *testing.T) {
 	l := labtest.Start(t, "pools", lab.Options{Peers: 3})
-	for _, step := range labtest.Few(2, []struct {
+	for _, step := range labtest.Few(3, []struct {
 		name string
 		run  func(site)
 	}{
-		{"add", site.add}, {"move", site.move}, {"missing", site.missing}, {"failing", site.failing},
+		{"add", site.add}, {"cancel", site.cancel}, {"move", site.move}, {"missing", site.missing}, {"failing", site.failing},
 		{"old image", site.oldImage}, {"compose", site.compose}, {"replace", site.replace}, {"remove", site.remove}, {"give up", site.giveUp},
 	}...) {
 		if !t.Run(step.name, func(t *testing.T) { step.run(site{l, t}) }) {
@@ -111,6 +111,17 @@ func (s site) addPool(host string) {
 	s.until(host, "mkdir -p $D; rookery pools add big "+host+" $D", "mount the other disk there first")
 	s.sh(host, "truncate -s 2G $D.img; mkfs.ext4 -q $D.img; mount -o loop $D.img $D")
 	s.sh("h3", "rookery pools add big "+host+" "+s.HostDir(host)+"/big")
+}
+
+// cancel ends a move that a PodDisruptionBudget holds up. The next step repeats it.
+func (s site) cancel() {
+	const running = "rookery operations | grep 'default/cache.*cannot be evicted'"
+	s.sh("h3", "rookery create pdb cache --selector app=cache --min-available 1")
+	s.sh("h3", "rookery volumes move cache --pool default --detach")
+	s.until("h3", running, "pool default")
+	s.sh("h3", "rookery operations cancel $("+running+" | cut -d' ' -f1)")
+	s.until("h3", note("cache", "pool"), "big")
+	s.sh("h1", "rookery delete pdb cache; grep -q first $D/local/*/data/file")
 }
 
 // move kills the daemon during the move of a replicated volume, and moves a local one there and back.
