@@ -36,10 +36,10 @@ func TestLineageReachesTheCopy(t *testing.T) {
 	s := newSite(t, "a", "b")
 	s.begin("a", "b", "one")
 	s.copied("b")
-	report, err := s.peer("b").reportOf(t.Context(), lifecycle.Action{Kind: lifecycle.Ask, Compare: true, Peer: "a"})
-	s.must(err)
-	asked, committed := report.Entries["data"].Lineage, s.inventory("b").Data["data"].Lineage
-	if asked == nil || committed == nil || !slices.Equal(asked.Heads, committed.Heads) {
-		t.Errorf("the primary has %v, and its copy %v", asked, committed)
-	}
+	s.eventually("the copy has the primary's lineage", func() bool { // a snapshot may come between the two reads
+		report, err := s.peer("b").reportOf(t.Context(), lifecycle.Action{Kind: lifecycle.Ask, Compare: true, Peer: "a"})
+		s.must(err)
+		asked, committed := report.Entries["data"].Lineage, s.inventory("b").Data["data"].Lineage
+		return asked != nil && committed != nil && slices.Equal(asked.Heads, committed.Heads)
+	})
 }

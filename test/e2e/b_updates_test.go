@@ -68,7 +68,9 @@ func TestUpdates(t *testing.T) {
 	}
 	// Shares are exact among all connections that a peer balances, and not for one of two clients that take turns.
 	// So this load is on h3, whose measured client goes through the proxy, which counts for itself.
-	all := shared.StartLoad(t, "h3", "http://"+service+"/", 50, 30*time.Second)
+	// It lasts until the manifest is deleted, so that it covers each switch on a slow machine too.
+	const load = `"$0" load -rate 25 -for 1h "$1" & while [ -e "$2" ]; do sleep 1; done; kill $!; wait`
+	all := shared.StartReport(t, "h3", "sh", "-c", load, shared.Bin+"/hello", "http://"+service+"/", manifest)
 
 	// share is the part of the answers that the version which is being tried gives, in percent.
 	tried := func() string {
@@ -147,6 +149,9 @@ func TestUpdates(t *testing.T) {
 	}
 	shared.Sh(t, "h1", "rookery -n updates rollout undo web")
 	shared.Sh(t, "h1", "rookery -n updates rollout status deploy/web --timeout=60s")
+	if err := os.Remove(manifest); err != nil {
+		t.Fatal(err)
+	}
 	if r := all(); r.Failed > 0 {
 		t.Errorf("%d of %d requests failed: %v", r.Failed, r.Sent, r.Errors)
 	}
