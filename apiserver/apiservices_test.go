@@ -70,8 +70,7 @@ func TestLocalAPIServices(t *testing.T) {
 	}
 }
 
-// A webhook that refuses everything keeps nobody from leading, and what it kept from
-// being written is written when it is gone.
+// A webhook that refuses everything keeps nobody from leading.
 func TestAPIServicesUnderALock(t *testing.T) {
 	t.Parallel()
 	proxy := newFrontProxy(t)
@@ -86,10 +85,6 @@ func TestAPIServicesUnderALock(t *testing.T) {
 		t.Errorf("a new leader's first work: %v", err)
 	}
 	p.leads(t)
-	poll.Until(t, patience, "it is refused", func() bool { return lock.calls.Load() > 0 })
-	if err := configs.Delete(t.Context(), "lock", metav1.DeleteOptions{}); err != nil {
-		t.Fatal(err)
-	}
 	p.becomes(t, "v1.apps", "True Local")
 }
 

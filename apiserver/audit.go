@@ -28,7 +28,7 @@ func (s *Server) withAudit(h http.Handler) http.Handler {
 	}
 	audited := filters.WithAudit(h, s.cfg.Audit.Backend, s.cfg.Audit.Policy, longRunning)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.cfg.Audit.OmitComponents && isInProcess(r) {
+		if s.cfg.Audit.OmitComponents && isInProcess(r.Context()) {
 			h.ServeHTTP(w, r)
 			return
 		}

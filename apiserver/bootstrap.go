@@ -26,9 +26,7 @@ func (s *Server) Bootstrap(ctx context.Context) error {
 	return nil
 }
 
-// ensure creates an object that is not there. It looks first, because creating
-// asks webhooks before it finds out, and a cluster whose webhook is down could
-// have no leader. Sending the object writes to it.
+// ensure creates an object that is not there. Sending the object writes to it.
 func ensure[T any](ctx context.Context, name string, get func(context.Context, string, metav1.GetOptions) (T, error),
 	create func(context.Context, T, metav1.CreateOptions) (T, error), object T) error {
 	_, err := get(ctx, name, metav1.GetOptions{})

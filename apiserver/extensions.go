@@ -63,8 +63,8 @@ func (s *Server) RenewFrontProxy() {
 // nothing until there is one. view is what [Server.Informers] returns, seen so that its
 // event handlers are taken back afterwards.
 //
-// What it writes first is not a part of [Server.Bootstrap]: a webhook that is down would
-// refuse it, and a cluster must have a leader all the same.
+// What it writes first is not a part of [Server.Bootstrap]: a quota may refuse it, and a
+// cluster must have a leader all the same.
 func (s *Server) WatchExtensions(ctx context.Context, view informers.SharedInformerFactory) error {
 	if s.cfg.FrontProxy == nil {
 		return errors.New("the api was made without a front proxy certificate")

@@ -151,8 +151,8 @@ func (s *Server) withBodyLimit(h http.Handler) http.Handler {
 }
 
 // isInProcess tells whether a component of this process asks in its own name.
-func isInProcess(r *http.Request) bool {
-	who := r.Context().Value(identityKey{})
+func isInProcess(ctx context.Context) bool {
+	who := ctx.Value(identityKey{})
 	_, forUser := who.(onBehalf)
 	return who != nil && !forUser
 }

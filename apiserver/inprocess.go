@@ -24,6 +24,9 @@ type identityKey struct{}
 // Protocol upgrades (exec, attach, port-forward) do not work through it. Group
 // system:authenticated is added. It may be used before Run, but answers to
 // callers outside system:masters need Run's informers.
+//
+// A name that begins with "system:" is a component's: users' webhooks and policies do not see those of its writes
+// that failover needs. Work for a user takes [Server.UserConfig].
 func (s *Server) ClientConfig(name string, groups ...string) *clientrest.Config {
 	return &clientrest.Config{
 		Host:      "http://apiserver.rookery.internal",

@@ -27,7 +27,7 @@ var errSessionEnded = errors.New("the session has ended: sign in again")
 func (s *Server) withRevocation(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		caller, _ := request.UserFrom(r.Context())
-		if info, ok := request.RequestInfoFrom(r.Context()); ok && longRunning(r, info) && !isInProcess(r) {
+		if info, ok := request.RequestInfoFrom(r.Context()); ok && longRunning(r, info) && !isInProcess(r.Context()) {
 			s.whileAllowed(caller, cutStream, h).ServeHTTP(w, r)
 			return
 		}

@@ -61,7 +61,7 @@ func (s *Server) withMaxInFlight(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		info, ok := request.RequestInfoFrom(r.Context())
 		u, known := request.UserFrom(r.Context())
-		if !ok || !known || longRunning(r, info) || isInProcess(r) {
+		if !ok || !known || longRunning(r, info) || isInProcess(r.Context()) {
 			h.ServeHTTP(w, r)
 			return
 		}

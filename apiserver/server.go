@@ -134,7 +134,7 @@ func (s *Server) build() error {
 		IngressProblems: s.cfg.IngressProblems, UpdateProblem: s.cfg.UpdateProblem, SettingsProblem: s.cfg.SettingsProblem,
 		OwnKinds: s.cfg.OwnKinds, Normalizers: s.cfg.Normalizers, AttributesProblem: s.cfg.AttributesProblem,
 		ValueProblem: s.cfg.ValueProblem, ClassProblem: s.cfg.ClassProblem, ImagePins: s.cfg.ImagePins,
-		Site: s.cfg.Site,
+		Site: s.cfg.Site, InProcess: isInProcess,
 	})
 	if err != nil {
 		return err

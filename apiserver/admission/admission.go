@@ -94,6 +94,8 @@ type Config struct {
 	OwnKinds Validators
 	// Normalizers rewrite those resources first. It may be nil.
 	Normalizers Normalizers
+	// InProcess tells whether a request comes from this process, and on no user's behalf. nil: none does.
+	InProcess func(context.Context) bool
 	// Site may be zero.
 	Site Site
 	// Life ends goroutines and informers.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/admission/initializer"
@@ -16,7 +18,9 @@ import (
 	"k8s.io/apiserver/pkg/admission/plugin/webhook/predicates/rules"
 	validatingwebhook "k8s.io/apiserver/pkg/admission/plugin/webhook/validating"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	webhookclient "k8s.io/apiserver/pkg/util/webhook"
 	"k8s.io/client-go/informers"
+	"k8s.io/client-go/rest"
 	"k8s.io/kubernetes/pkg/apis/core"
 	"k8s.io/kubernetes/pkg/kubeapiserver/admission/exclusion"
 	"k8s.io/kubernetes/plugin/pkg/admission/runtimeclass"
@@ -71,6 +75,9 @@ func (h *hooks) anyOf(resource string) func(context.Context, admission.Attribute
 		if rules.IsExemptAdmissionConfigurationResource(a) || slices.Contains(reviews, a.GetResource().GroupResource()) {
 			return false, nil
 		}
+		if h.InProcess != nil && h.InProcess(ctx) && exempt(a) {
+			return false, nil
+		}
 		if err := h.catchUp(ctx, a); err != nil {
 			return false, err
 		}
@@ -105,7 +112,7 @@ func (h *hooks) initialize(plugin admission.Interface) error {
 	}
 	admission.PluginInitializers{
 		initializer.New(h.Client, objects, lifelong{h.Informers, h.StartInformers}, h.Authorizer, utilfeature.DefaultFeatureGate, nil, h.Life.Done(), newMapper(h.Client.Discovery())),
-		webhook.NewPluginInitializer(nil, h.Services),
+		webhook.NewPluginInitializer(withKeepAlive, h.Services),
 		excluding{},
 	}.Initialize(plugin)
 	if err := admission.ValidateInitialization(plugin); err != nil {
@@ -113,6 +120,22 @@ func (h *hooks) initialize(plugin admission.Interface) error {
 	}
 	h.StartInformers()
 	return nil
+}
+
+// withKeepAlive has an idle connection to a webhook's pod closed 5 s after its peer has died, which is before pods are
+// replaced. Each such connection would cost a new pod the webhook's whole timeout, though another replica answers.
+func withKeepAlive(stock webhookclient.AuthenticationInfoResolver) webhookclient.AuthenticationInfoResolver {
+	probes := net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 3}
+	return &webhookclient.AuthenticationInfoResolverDelegator{
+		ClientConfigForFunc: stock.ClientConfigFor,
+		ClientConfigForServiceFunc: func(name, namespace string, port int) (*rest.Config, error) {
+			cfg, err := stock.ClientConfigForService(name, namespace, port)
+			if err == nil {
+				cfg.Dial = (&net.Dialer{KeepAliveConfig: probes}).DialContext
+			}
+			return cfg, err
+		},
+	}
 }
 
 // excluding tells plugins which reviews they must leave alone, because without
