@@ -67,12 +67,7 @@ func runDeviceTaints(ctx context.Context, e *env) error {
 // Kubernetes' controller would have its successor wait as long.
 func runClaimRelease(ctx context.Context, e *env) error {
 	w, pods, claims := newWaker(), e.Core().V1().Pods(), resourceClaimsOf(e)
-	_, err := pods.Informer().AddEventHandler(cache.FilteringResourceEventHandler{
-		Handler: w.handler(), FilterFunc: func(obj any) bool {
-			pod, is := obj.(*corev1.Pod)
-			return is && podoptions.Lost(pod)
-		},
-	})
+	_, err := pods.Informer().AddEventHandler(cache.FilteringResourceEventHandler{Handler: w.handler(), FilterFunc: isLostPod})
 	if err := errors.Join(err, w.on(claims)); err != nil {
 		return err
 	}

@@ -40,7 +40,9 @@ func (h *health) evict(ctx context.Context, node *corev1.Node, pods []*corev1.Po
 			err = errors.Join(err, h.giveUp(ctx, pod))
 			continue
 		}
-		if failed := h.disrupt(ctx, pod); failed != nil && !stale(failed) {
+		if failed := h.disrupt(ctx, pod); failed == nil {
+			time.AfterFunc(evictLate, h.wake.wake) // to give it up, which frees its quota
+		} else if !stale(failed) {
 			err = errors.Join(err, fmt.Errorf("evict pod %s/%s: %w", pod.Namespace, pod.Name, failed))
 		}
 	}
