@@ -49,7 +49,7 @@ func (ro *Roster) Snapshot() map[string]controller.Member {
 		switch fitness.Judge(site, r.Name) {
 		case fitness.Unfit:
 			member.Liveness, member.Unfit, member.Yielding = controller.Dead, site[r.Name].Cause, ro.yields(site, r.Name)
-		case fitness.Recovering:
+		case fitness.Recovering, fitness.Slow:
 			member.Recovering = true
 		}
 		for _, a := range addresses.OfRecord(r, ro.cfg.Settings) {

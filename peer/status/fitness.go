@@ -37,6 +37,10 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 		p.What += "Other peers take its addresses, and the pods that can run elsewhere"
 	case fitness.Spared:
 		p.What += "Nothing is moved, because no other peer is healthier"
+	case fitness.Slow:
+		p.What = fmt.Sprintf("peer %s is slow: %s. It keeps its pods, and gets no new ones", peer.Name, peer.Fault.Cause)
+		p.ID, p.Severity = admin.PeerID(peer.Name, "slow-disk"), admin.Remark
+		p.Do = "nothing: other peers take over if this lasts for a minute"
 	case fitness.Recovering:
 		p.What = fmt.Sprintf("peer %s works again (before, %s), and gets no new pods yet", peer.Name, peer.Fault.Cause)
 		p.Severity, p.Do = admin.Warning, "nothing: it gets pods again after 30 s without a fault"

@@ -22,6 +22,8 @@ type Fault struct {
 	Forked bool `json:"forked,omitempty"`
 	// Over: the ability is back, and has yet to prove steady.
 	Over bool `json:"over,omitempty"`
+	// Slow: the ability is expected back soon. Over is set too, so that peers of any version leave it its work.
+	Slow bool `json:"slow,omitempty"`
 }
 
 // Verdict is what follows from the faults of a site for one of its peers.
@@ -36,6 +38,8 @@ const (
 	Spared Verdict = "spared"
 	// Recovering: it keeps what it has, and gets no new pods yet.
 	Recovering Verdict = "recovering"
+	// Slow: the same, while a fault is expected to pass.
+	Slow Verdict = "slow"
 )
 
 // Judge gives the verdict on a peer. site has the faults of all living peers that run pods, by name.
@@ -61,6 +65,8 @@ func Judge(site map[string]Fault, peer string) Verdict {
 	switch common := 2*alike > len(site); {
 	case own.Over && (common || fit == 0):
 		return Fit // somebody has to take pods
+	case own.Slow:
+		return Slow
 	case own.Over:
 		return Recovering
 	case common || working == 0:

@@ -83,3 +83,37 @@ func TestAProbeThatHangsIsAFaultAndHoldsNoOtherUp(t *testing.T) {
 		after(3*time.Second, Fault{Ability: State, Cause: "forked", Forked: true})
 	})
 }
+
+func TestAnExcuseBuysTimeForAFindingAndItsEffects(t *testing.T) {
+	const s = time.Second
+	for _, tt := range []struct {
+		why            string
+		hangs, excused time.Duration
+		want           map[time.Duration]Verdict
+	}{
+		{"it passes", 40 * s, time.Hour, map[time.Duration]Verdict{7 * s: Fit, 9 * s: Slow, 39 * s: Slow, 42 * s: Fit, 50 * s: Fit}},
+		{"it lasts", 90 * s, time.Hour, map[time.Duration]Verdict{59 * s: Slow, 61 * s: Unfit}},
+		{"the excuse ends", 90 * s, 20 * s, map[time.Duration]Verdict{27 * s: Slow, 29 * s: Unfit}},
+		{"there is none", 90 * s, 0, map[time.Duration]Verdict{9 * s: Unfit}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began, bad := time.Now(), Finding{Cause: "bad", Patience: 8 * s}
+			until := func(end time.Duration) func() Finding {
+				return func() Finding { return map[bool]Finding{true: bad}[time.Since(began) < end] }
+			}
+			var told atomic.Value
+			go Monitor(t.Context(), []Probe{
+				{Ability: Disk, Check: until(tt.hangs), Hangs: bad, Excuse: func() string { return until(tt.excused)().Cause }},
+				{Ability: Lease, Check: until(tt.hangs + 4*s)},
+			}, func(f Fault) { told.Store(f) }, slog.New(slog.DiscardHandler))
+			for range 70 {
+				time.Sleep(s)
+				synctest.Wait()
+				got := Judge(map[string]Fault{"a": told.Load().(Fault), "b": {}}, "a")
+				if want, asked := tt.want[time.Since(began)]; asked && got != want {
+					t.Errorf("%s: %q after %s, want %q", tt.why, got, time.Since(began), want)
+				}
+			}
+		})
+	}
+}

@@ -23,6 +23,9 @@ type Probe struct {
 	Check func() Finding
 	// Hangs is the finding while Check has not returned.
 	Hangs Finding
+	// Excuse is asked about that finding: it says why that will probably pass, or "". It must not block, and may be nil.
+	// While a finding is excused, for [Grace] at most, those of later abilities are taken for its effects.
+	Excuse func() string
 }
 
 // Monitor runs the probes until ctx ends, and tells the fault after each round: that of the first probe which has one,
@@ -37,18 +40,14 @@ func Monitor(ctx context.Context, probes []Probe, tell func(Fault), log *slog.Lo
 				pause = alert
 			}
 		}
-		var fault Fault
-		for i := range states {
-			s := &states[i]
-			if s.see(findings[i], pause); s.cause != "" && (fault.Ability == "" || fault.Over && !s.over) {
-				fault = Fault{Ability: probes[i].Ability, Cause: s.cause, Forked: s.forked, Over: s.over}
-			}
-		}
+		fault := gravest(probes, states, findings, pause)
 		tell(fault) // first: the log may be on the disk that hangs
 		switch {
 		case fault == told:
 		case fault.Ability == "":
 			log.Info("this peer is steady again")
+		case fault.Slow:
+			log.Warn("this peer is slow, and keeps its work for now", "cause", fault.Cause)
 		case fault.Over:
 			log.Info("this peer can do its work again", "fault", fault.Cause)
 		default:
@@ -57,6 +56,24 @@ func Monitor(ctx context.Context, probes []Probe, tell func(Fault), log *slog.Lo
 		told = fault
 		backoff.Sleep(ctx, pause-time.Since(began))
 	}
+}
+
+// gravest takes in the findings of a round, which hold for step, and returns the fault to tell.
+func gravest(probes []Probe, states []debouncer, findings []Finding, step time.Duration) (fault Fault) {
+	var excused Ability
+	for i, p := range probes {
+		s := &states[i]
+		if excused == "" || excused == p.Ability || findings[i].Cause == "" {
+			s.see(findings[i], step)
+		}
+		if s.excuse != "" {
+			excused = p.Ability
+		}
+		if own := s.fault(p.Ability); own.Ability != "" && (fault.Ability == "" || fault.Over && !own.Over) {
+			fault = own
+		}
+	}
+	return fault
 }
 
 // round starts the probes that are not running, and returns a finding for each.
@@ -81,6 +98,9 @@ func round(ctx context.Context, probes []Probe, running []chan Finding) []Findin
 			running[i] = nil
 		case <-late:
 			findings[i] = p.Hangs
+		}
+		if p.Excuse != nil && findings[i] == p.Hangs {
+			findings[i].excuse = p.Excuse()
 		}
 	}
 	return findings

@@ -26,7 +26,7 @@ import (
 const (
 	markerFile = ".rookery-pool"
 	checkEvery = 2 * time.Second
-	// silentAfter is longer than a sleeping hard disk takes to spin up.
+	// silentAfter is how long a disk may be silent without an excuse, such as spinning up.
 	silentAfter = 30 * time.Second
 	// scratch is the volume into which a move copies snapshots. Package copies knows such names as a reader's.
 	scratch = "read-moving"
@@ -292,18 +292,23 @@ func (d *disk) watch(ctx context.Context) {
 	})
 	silent, next, result := time.NewTimer(silentAfter), time.After(0), make(chan error, 1)
 	defer silent.Stop()
-	for {
+	for answered := time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-d.removed:
 			return
 		case <-silent.C:
-			d.setFault(errSilent)
+			if time.Since(answered) < fitness.Grace && writable.Excuse() != "" {
+				silent.Reset(checkEvery)
+			} else {
+				d.setFault(errSilent)
+			}
 		case <-next:
 			go func() { result <- d.check(writable) }()
 		case err := <-result:
 			if next = time.After(tick.Next(checkEvery)); !errors.Is(err, errSilent) {
+				answered = time.Now()
 				silent.Reset(silentAfter)
 				d.setFault(err)
 			}

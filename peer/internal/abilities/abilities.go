@@ -88,10 +88,11 @@ func (p Peer) probeEngine(ctx context.Context) fitness.Finding {
 		return fitness.Finding{Cause: why}
 	}
 	if pod := p.Serving().Agent.Unattended(); pod != "" {
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		const silence = 8 * time.Second // the wait for an answer counts towards it, and a late answer ends it
+		ctx, cancel := context.WithTimeout(ctx, silence)
 		defer cancel()
 		if p.Ping(ctx) != nil {
-			return fitness.Finding{Cause: "Podman does not answer, and cannot restart " + pod, Patience: 8 * time.Second}
+			return fitness.Finding{Cause: "Podman does not answer, and cannot restart " + pod, Patience: silence}
 		}
 	}
 	if p.Serving().Agent.Engine() != nil {

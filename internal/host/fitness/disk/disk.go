@@ -4,6 +4,7 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -34,12 +35,13 @@ func Probe(of string, places func() []Place) fitness.Probe {
 	say := func(what string, patience time.Duration) fitness.Finding {
 		return fitness.Finding{Cause: "the disk with " + of + " " + what, Patience: patience}
 	}
-	stalled, devices := say("does not answer", stalledAfter), map[string]*device{}
-	check := func() (found fitness.Finding) {
+	stalled, below := say("does not answer", stalledAfter), &devices{root: os.DirFS("/"), all: map[string]*device{}}
+	check := func() fitness.Finding {
 		for _, p := range places() {
 			var st unix.Stat_t
 			err := unix.Stat(p.Path, &st)
 			if err == nil {
+				below.add(p.Path, uint64(st.Dev))
 				err = p.try(st.Mode&unix.S_IFMT == unix.S_IFDIR)
 			}
 			switch {
@@ -55,18 +57,20 @@ func Probe(of string, places func() []Place) fitness.Probe {
 				return say("has failed: "+err.Error(), 0)
 			case err != nil:
 				return say(fmt.Sprintf("cannot be written: %v: %s", err, p.Path), stalledAfter)
-			default:
-				if devices[p.Path] == nil {
-					devices[p.Path] = &device{}
-				}
-				if devices[p.Path].stuck(queueOf(uint64(st.Dev))) {
-					found = stalled
-				}
 			}
 		}
-		return found
+		if stuck, _ := below.look(); len(stuck) > 0 {
+			return stalled
+		}
+		return fitness.Finding{}
 	}
-	return fitness.Probe{Ability: fitness.Disk, Check: check, Hangs: stalled}
+	excuse := func() string {
+		if what := below.excuse(); what != "" {
+			return say(what, 0).Cause
+		}
+		return ""
+	}
+	return fitness.Probe{Ability: fitness.Disk, Check: check, Hangs: stalled, Excuse: excuse}
 }
 
 // try begins a write that changes nothing. It fails or blocks as a real one would.
