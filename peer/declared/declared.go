@@ -104,7 +104,7 @@ func cached[T any](into *[]T, list func(labels.Selector) ([]T, error)) (err erro
 }
 
 func (r *Reader) list(ctx context.Context, o *status.Objects) error {
-	apps, batch := r.client.AppsV1(), r.client.BatchV1()
+	apps, batch, hooks := r.client.AppsV1(), r.client.BatchV1(), r.client.AdmissionregistrationV1()
 	// Those of Deployments are many, and say nothing more.
 	loneSets := func(ctx context.Context, options metav1.ListOptions) (*appsv1.ReplicaSetList, error) {
 		options.LabelSelector = "!" + appsv1.DefaultDeploymentUniqueLabelKey
@@ -117,6 +117,8 @@ func (r *Reader) list(ctx context.Context, o *status.Objects) error {
 		listed(ctx, &o.Autoscalers, r.client.AutoscalingV2().HorizontalPodAutoscalers("").List),
 		r.listOthers(ctx, o), r.listSources(o), r.listCheckpoints(ctx, o), r.getRebalancing(ctx, o), r.listUnfinishedProjects(ctx, o),
 		r.listDevices(ctx, o),
+		listed(ctx, &o.MutatingWebhooks, hooks.MutatingWebhookConfigurations().List),
+		listed(ctx, &o.ValidatingWebhooks, hooks.ValidatingWebhookConfigurations().List),
 	)
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	registration "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
 	batchv1 "k8s.io/api/batch/v1"
@@ -58,6 +59,10 @@ type Objects struct {
 	Sources      []*delivery.Source
 	Checkpoints  []*checkpoint.Checkpoint
 	RBAC         confinement.RBAC
+
+	MutatingWebhooks   []*registration.MutatingWebhookConfiguration
+	ValidatingWebhooks []*registration.ValidatingWebhookConfiguration
+
 	// Devices are those of dynamic resource allocation; nil: no pod has a ResourceClaim.
 	Devices placement.Devices
 	// Others are objects that say by their conditions whether they work: Gateways, routes, VolumeSnapshots, APIServices.
@@ -84,10 +89,11 @@ func (o Objects) Problems() []admin.Problem {
 	for _, ns := range o.Namespaces {
 		c.accepting[ns.Name] = accepted(ns)
 	}
+	c.hooks = c.closedWebhooks()
 	sets := c.replicated()
 	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(), c.publishedPorts(),
 		c.conditions(), c.sources(), c.unfinishedProjects(), c.orphanedFolders(), c.storage(), c.checkpoints(), c.undone(), c.undeleted(),
-		c.danglingLinks(), c.lentClaims(),
+		c.danglingLinks(), c.lentClaims(), c.webhooks(),
 		c.survival(sets), c.moves(sets), c.strategies(), c.unconfined(), c.outdatedPeers())
 }
 
@@ -96,7 +102,8 @@ type comparison struct {
 	Objects
 	podsOf, failedOf map[owner][]*corev1.Pod
 	accepting        map[string]bool // namespaces
-	asked            *int            // how often Events and Revisions were
+	hooks            []webhook
+	asked            *int // how often Events and Revisions were
 }
 
 // maxAsked bounds the objects whose events are read in one look: each read walks through all events of a namespace.

@@ -54,6 +54,7 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 	exposed := Exposed(c.Pods)
 	slices.SortFunc(exposed, firstPlaced)
 	site, without := placement.NewSite(c.Nodes, c.Pods).WithDevices(c.Devices), map[string]*placement.Site{}
+	lostHooks := map[string][]webhook{}
 	for _, pod := range exposed {
 		home := pod.Spec.NodeName
 		i := slices.IndexFunc(sets, func(w workload) bool { return w.owner() == ownerOf(pod) })
@@ -61,7 +62,7 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 			continue // it has a problem now, or is about to start
 		}
 		if without[home] == nil {
-			without[home] = site.Without(home)
+			without[home], lostHooks[home] = site.Without(home), c.webhooksLostWith(home, sets)
 		}
 		p := admin.Problem{ID: "survival", Early: admin.Remark, Patience: rebootTime, LostWith: home}
 		if tie := c.tie(pod, sets[i]); tie != "" {
@@ -69,6 +70,9 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 		} else if device := c.soleDevice(pod); device != "" {
 			p.Severity, p.What = admin.Remark, "no other machine has the device "+device
 			p.Do = "plug a spare into another machine, or move the device there when " + home + " fails"
+		} else if h := c.judgeOf(pod, lostHooks[home]); h != nil {
+			p.What = fmt.Sprintf("the webhook %s of %s %s would stay down, and new pods be refused", h.Name, h.kind, h.config.GetName())
+			p.Do = webhookAdvice
 		} else if p.What, p.Do = c.refuge(without[home], pod); p.What == "" {
 			continue
 		}
