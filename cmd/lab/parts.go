@@ -12,7 +12,7 @@ import (
 // partVerbs break one part of a host, and cure it.
 func partVerbs(dir *string) []*cobra.Command {
 	return []*cobra.Command{
-		verb(dir, "disk HOST read-only|stalled|full|missing|ok|rotten [VOLUME/FILE]",
+		verb(dir, "disk HOST read-only|stalled|frozen|full|missing|ok|rotten [VOLUME/FILE]",
 			"Break or cure the disk under a peer's data directory", cobra.RangeArgs(2, 3), disk),
 		verb(dir, "link FROM TO cut|one-way|lossy|flapping|ok", "Break or cure the link between two hosts", cobra.ExactArgs(3),
 			func(ctx context.Context, l *lab.Lab, args []string) error {

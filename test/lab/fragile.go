@@ -19,6 +19,7 @@ const (
 
 	ReadOnly State = "read-only"
 	Stalled  State = "stalled"
+	Frozen   State = "frozen"
 	Full     State = "full"
 	Missing  State = "missing"
 
