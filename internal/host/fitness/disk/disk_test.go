@@ -34,6 +34,13 @@ func TestProbeOnExt4(t *testing.T) {
 			t.Errorf("the probe has changed %s: %v", p.Path, err)
 		}
 	}
+	probe := Probe("it", func() []Place { return []Place{file} })
+	probe.Check()
+	sh("fsfreeze -f m")
+	excuse := probe.Excuse()
+	if sh("fsfreeze -u m"); !strings.Contains(excuse, "is frozen") {
+		t.Errorf("the excuse of a frozen file system: %q", excuse)
+	}
 	finds(Place{Path: file.Path + "2"}, "")
 	finds(Place{Path: file.Path + "2", Required: true}, "is missing")
 	sh("for i in 1 2 3; do cat /dev/zero >>m/filler || sync -f m; done")
