@@ -75,6 +75,7 @@ func groups() []group {
 		bigVolume("bigvolume", ""),
 		bigVolume("bigvolume-unlimited", "rookery.io/size-limit: none"),
 		{"pgbench", measurePgbench, false},
+		{"wear", measureWear, false},
 		{"mount", measureMount, false},
 		{"sync", measureSync, false},
 		{"console", measureConsole, false},

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -112,15 +111,11 @@ func (b *bench) poolsWritten() (bytes int64, err error) {
 		if err != nil || !strings.HasPrefix(string(image), b.lab.Dir+"/") {
 			continue // another one, or it has just gone
 		}
-		stat, err := os.ReadFile(filepath.Join(filepath.Dir(filepath.Dir(device)), "stat"))
+		written, err := deviceWritten(filepath.Dir(filepath.Dir(device)))
 		if err != nil {
 			return 0, err
 		}
-		sectors, err := strconv.ParseInt(strings.Fields(string(stat))[6], 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("read what was written to %s: %w", device, err)
-		}
-		bytes += sectors * 512
+		bytes += written
 		pools++
 	}
 	if pools != len(b.lab.Peers()) {
