@@ -28,7 +28,7 @@
 //
 // Deleting a snapshot costs by what is there, not by what has changed: for the quotas, the kernel follows every extent
 // that it shares. With 500,000 files that takes 23 s of a core, and writers wait for 10 s of them. To delete several at
-// once costs more for each. A large pool in which no volume has a size is spared that, and counts only now and then.
+// once costs more for each. A pool in which no volume has a size is spared all that: it has no quota groups.
 //
 // # What pods can do
 //
@@ -43,6 +43,7 @@ package btrfs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -76,11 +77,12 @@ type Config struct {
 // Store is a [volume.GroupSnapshotter] and a [volume.Meter].
 type Store struct {
 	shelf.Shelf
-	log    *slog.Logger
-	freeze shelf.Freeze // may be nil
-	top    string       // the shelf's path
-	sysfs  string       // of its file system
-	image  bool         // that is a pool, and has nothing but volumes
+	log     *slog.Logger
+	freeze  shelf.Freeze // may be nil
+	top     string       // the shelf's path
+	sysfs   string       // of its file system
+	image   bool         // that is a pool, and has nothing but volumes
+	flushes bool         // see [tryFlush]
 	// keepEvery is how much of its time a receiver loses at most when it crashes. Each time btrfs commits.
 	keepEvery time.Duration
 	// dryRun is for how long the kernel may try a stream before it is sent.
@@ -94,6 +96,8 @@ type Store struct {
 	allowance allowance  // likewise
 	lastCount sync.Map   // bytes by the name of a volume, for while the kernel counts
 	laziness  sync.Mutex // keeps a pool from becoming lazy just after a size was set
+	switching sync.Mutex // keeps quota groups from going off just before a size is set
+	meter     *meter
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -123,7 +127,12 @@ func openStore(cfg Config, countEvery time.Duration) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)
 	}
-	if err := at(s.top, startQuota); err != nil {
+	if p == nil {
+		err = at(s.top, startQuota)
+	} else {
+		err = at(s.top, func(f *os.File) error { _, err := recount(f); return err })
+	}
+	if err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: turn on quotas: %w", err)
 	}
 	if err := s.clean(); err != nil {
@@ -132,8 +141,14 @@ func openStore(cfg Config, countEvery time.Duration) (*Store, error) {
 	if s.sysfs, err = sysfs(s.top); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)
 	}
+	// The process before may have ended between naming a snapshot and committing that.
+	err = errors.Join(tryFlush(s.top), s.Sync())
+	if s.flushes = err == nil; !s.flushes {
+		s.log.Warn("each look for changes syncs the whole pool, which writes more to its disk", "pool", s.top, "err", err)
+	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop, s.image = stop, p != nil
+	s.meter = &meter{ctx: ctx, top: s.top, readings: map[string]*reading{}}
 	if p != nil {
 		if p.gauge, err = openGauge(s.top); err != nil {
 			stop()
@@ -156,6 +171,7 @@ func openStore(cfg Config, countEvery time.Duration) (*Store, error) {
 func (s *Store) Close() error {
 	s.stop()
 	s.done.Wait()
+	s.meter.wait()
 	return nil
 }
 

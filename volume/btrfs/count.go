@@ -12,7 +12,7 @@ import (
 )
 
 // To keep count of what is in each volume, the kernel follows every extent of a snapshot that is deleted, and writers
-// wait meanwhile. A large pool is therefore lazy if no size has to hold in it, or if that wait would take seconds: the
+// wait meanwhile. A large pool is therefore lazy if that wait would take seconds: the
 // kernel loses count at the first deletion, and counts again only now and then. Sizes are held against the last count.
 
 const (
@@ -89,6 +89,9 @@ func (s *Store) watchCount(ctx context.Context, every time.Duration) {
 
 // keepCount counts if that is due.
 func (s *Store) keepCount(ctx context.Context) error {
+	if err := s.dropQuotas(); err != nil {
+		return err
+	}
 	lazy, err := s.chooseLaziness()
 	if err != nil || !lazy {
 		if s.allowance.allows(time.Now(), countsAhead) {
@@ -196,7 +199,7 @@ func (s *Store) inLongCount() (busy bool, err error) {
 }
 
 // threshold is the file with the height of a shared subtree from which the kernel would rather lose count than follow
-// it. It lasts as long as the mount, and is missing before Linux 6.1.
+// it. It lasts as long as the mount, and is missing without quota groups and before Linux 6.1.
 func (s *Store) threshold() string {
 	return filepath.Join(s.sysfs, "qgroups", "drop_subtree_threshold")
 }
@@ -228,8 +231,7 @@ func (s *Store) chooseLaziness() (lazy bool, err error) {
 	}
 	was, unread := s.lazy()
 	large, unmeasured := s.isLarge()
-	sized, unknown := s.hasSizes()
-	if lazy, err = large && !sized, errors.Join(unread, unmeasured, unknown); large && sized && err == nil {
+	if err = errors.Join(unread, unmeasured); large && err == nil {
 		lazy, err = s.wouldStall()
 	}
 	switch {

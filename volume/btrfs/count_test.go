@@ -14,6 +14,9 @@ import (
 
 func counter(t *testing.T, cfg Config) (s *Store, ok func(error)) {
 	s = open(t, cfg)
+	if err := s.withQuotas(t.Context(), func() error { return nil }); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := os.Stat(s.threshold()); err != nil {
 		t.Skipf("this kernel cannot be made to lose count: %v", err)
 	}
@@ -85,10 +88,10 @@ func TestLazyPool(t *testing.T) {
 			t.Fatalf("%s: lazy is %v: %v", when, lazy, err)
 		}
 	}
-	path := made(t, s, "a", 0)
+	path := made(t, s, "a", 1<<30)
 	ok(s.keepCount(t.Context()))
 	isLazy("small", false)
-	s.large = 0
+	s.large, s.stalling = 0, 0
 	ok(s.keepCount(t.Context()))
 	isLazy("large", true)
 
@@ -107,8 +110,9 @@ func TestLazyPool(t *testing.T) {
 	isLazy("after a count", true)
 
 	loseCount(t, s, ok, path)
+	s.stalling = largeVolume
 	made(t, s, "a", 15<<20)
-	isLazy("with a size", false)
+	isLazy("without a large volume", false)
 	for busy := true; busy; time.Sleep(10 * time.Millisecond) {
 		ok(at(s.top, func(f *os.File) (err error) { busy, err = counting(f); return err }))
 	}
@@ -118,9 +122,9 @@ func TestLazyPool(t *testing.T) {
 	ok(s.keepCount(t.Context()))
 	isLazy("a minute later", false)
 
-	made(t, s, "a", 0)
+	s.stalling = 0
 	ok(s.keepCount(t.Context()))
-	isLazy("without the size", true)
+	isLazy("with one again", true)
 	ok(s.Close())
 	s = open(t, cfg)
 	isLazy("when it is opened, and is not large", false)

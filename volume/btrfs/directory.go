@@ -1,8 +1,6 @@
 package btrfs
 
 import (
-	"encoding/binary"
-	"errors"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -14,14 +12,7 @@ func Limits(dir string) (counts bool, err error) {
 	if is, writable, err := onBtrfs(dir); err != nil || !is || !writable {
 		return false, err
 	}
-	err = at(dir, func(f *os.File) error {
-		return search(f, quotaTree, 0, groupStatus, func(_ uint64, data []byte) {
-			counts = binary.LittleEndian.Uint64(data[16:])&quotaOn != 0
-		})
-	})
-	if errors.Is(err, unix.ENOENT) { // there is no such tree
-		return false, nil
-	}
+	err = at(dir, func(f *os.File) (err error) { counts, err = hasQuotas(f); return err })
 	return counts, err
 }
 

@@ -57,7 +57,7 @@ type group struct {
 func (g *group) snapshot(ctx context.Context) (err error) {
 	stale, err := g.stale()
 	if err == nil && !(g.single() && len(stale) == 1) {
-		stale, err = g.staleAfterSync()
+		stale, err = g.staleAfterFlush()
 	}
 	if err != nil || len(stale) == 0 {
 		return err
@@ -114,7 +114,7 @@ func (g *group) draft(ctx context.Context, stale []*source) error {
 		if err := draftAll(busy); err != nil {
 			return err
 		}
-		stale, err := g.staleAfterSync()
+		stale, err := g.staleAfterFlush()
 		if err != nil || len(stale) == 0 || slices.Equal(stale, busy) {
 			return err
 		}
@@ -122,7 +122,7 @@ func (g *group) draft(ctx context.Context, stale []*source) error {
 	return shelf.Frozen(ctx, g.store.freeze, g.names, func(bool) error {
 		stale, err := g.stale()
 		if err == nil && len(stale) < g.subvolumes() { // a draft syncs its own subvolume
-			stale, err = g.staleAfterSync()
+			stale, err = g.staleAfterFlush()
 		}
 		if err != nil {
 			return err
@@ -147,7 +147,7 @@ func (g *group) subvolumes() (n int) {
 	return n
 }
 
-// stale are the subvolumes that need a new draft, as far as the last commit shows.
+// stale are the subvolumes that need a new draft, apart from data that is in memory only.
 func (g *group) stale() (all []*source, err error) {
 	for _, m := range g.members {
 		stale, err := m.stale()
@@ -159,12 +159,24 @@ func (g *group) stale() (all []*source, err error) {
 	return all, nil
 }
 
-// staleAfterSync is stale with what was in memory only.
-func (g *group) staleAfterSync() ([]*source, error) {
-	if err := g.sync(); err != nil {
-		return nil, err
+// staleAfterFlush is stale with what was in memory only.
+func (g *group) staleAfterFlush() ([]*source, error) {
+	if !g.store.flushes || g.flush() != nil { // a subvolume may have gone; any other failure shows below
+		if err := g.sync(); err != nil {
+			return nil, err
+		}
 	}
 	return g.stale()
+}
+
+// flush covers the subvolumes that were last seen. One that was made since has changed its parent.
+func (g *group) flush() (err error) {
+	for _, m := range g.members {
+		for _, s := range m.sources {
+			err = errors.Join(err, m.open(s.path, flush))
+		}
+	}
+	return err
 }
 
 // sync commits the pool. It writes nothing if there is nothing.

@@ -1,6 +1,7 @@
 package btrfs
 
 import (
+	"context"
 	"encoding/binary"
 	"os"
 	"unsafe"
@@ -63,6 +64,7 @@ const (
 
 	inodeItem   = 1
 	inodeRef    = 12
+	fileExtent  = 108
 	rootItem    = 132
 	rootRef     = 156
 	groupStatus = 240
@@ -80,21 +82,39 @@ type searchArgs struct {
 
 // search calls each for the items of a kind whose object is the given one, in the order of their offsets.
 func search(f *os.File, tree, object uint64, kind uint32, each func(offset uint64, data []byte)) error {
+	first, last := key{object, kind, 0}, key{object, kind, ^uint64(0)}
+	return searchRange(context.Background(), f, tree, first, last, func(k key, data []byte) { each(k.offset, data) })
+}
+
+// key is that of an item. A tree is sorted by its fields, in this order.
+type key struct {
+	object uint64
+	kind   uint32
+	offset uint64
+}
+
+// searchRange calls each for the items from one key to another. One of nearly 4 KiB or more comes without its data.
+func searchRange(ctx context.Context, f *os.File, tree uint64, from, to key, each func(k key, data []byte)) error {
 	const header = 32
-	for from := uint64(0); ; {
-		args := searchArgs{tree: tree, minObject: object, maxObject: object, minOffset: from, maxOffset: ^uint64(0),
-			maxTransaction: ^uint64(0), minKind: kind, maxKind: kind, items: ^uint32(0)}
-		if err := ioctl(f, ioTreeSearch, &args); err != nil {
+	for args := new(searchArgs); ctx.Err() == nil; {
+		*args = searchArgs{tree: tree, minObject: from.object, minKind: from.kind, minOffset: from.offset,
+			maxObject: to.object, maxKind: to.kind, maxOffset: to.offset, maxTransaction: ^uint64(0), items: ^uint32(0)}
+		if err := ioctl(f, ioTreeSearch, args); err != nil {
 			return err
 		}
-		rest := args.found[:]
+		rest, order := args.found[:], binary.NativeEndian
 		for range args.items {
-			offset, size := binary.NativeEndian.Uint64(rest[16:]), binary.NativeEndian.Uint32(rest[28:])
-			each(offset, rest[header:header+size])
-			from, rest = offset+1, rest[header+size:]
+			size := order.Uint32(rest[28:])
+			from = key{order.Uint64(rest[8:]), order.Uint32(rest[24:]), order.Uint64(rest[16:])}
+			each(from, rest[header:header+size])
+			rest = rest[header+size:]
 		}
-		if args.items == 0 || from == 0 {
+		if args.items == 0 || from == to {
 			return nil
 		}
+		if from.offset++; from.offset == 0 {
+			from.kind++
+		}
 	}
+	return ctx.Err()
 }

@@ -15,7 +15,7 @@ const mark = 1 << 62
 
 // isMarked is whether the subvolume with that ID was made during a count.
 func isMarked(f *os.File, id uint64) (is bool, err error) {
-	err = search(f, quotaTree, 0, groupLimit, func(group uint64, data []byte) {
+	err = searchQuotas(f, groupLimit, func(group uint64, data []byte) {
 		flags, own := binary.LittleEndian.Uint64(data), binary.LittleEndian.Uint64(data[16:])
 		is = is || group == id && flags&limitOwn != 0 && own == mark
 	})
@@ -36,7 +36,7 @@ func setMark(path string, want bool) error {
 		if want {
 			args.own = mark
 		}
-		return ioctl(f, ioGroupLimit, &args)
+		return unlessOff(ioctl(f, ioGroupLimit, &args))
 	})
 }
 

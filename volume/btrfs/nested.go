@@ -27,6 +27,7 @@ func (m *member) listSources() (all []*source, err error) {
 			if err := m.open(s.path, func(f *os.File) error { return ioctl(f, ioSubvolInfo, &s.info) }); err != nil {
 				return fmt.Errorf("look at subvolume %q: %w", s.path, err)
 			}
+			s.info.changed = max(s.info.changed, s.info.touched)
 			inside, err := nestedPaths(top, s.info.id)
 			if err != nil {
 				return fmt.Errorf("list the subvolumes in %q: %w", s.path, err)

@@ -13,6 +13,7 @@ import (
 
 const (
 	enableQuota  = 1
+	disableQuota = 2
 	quotaOn      = 1 << 0 // of the status
 	inconsistent = 1 << 2
 	limitRefers  = 1 << 0 // of a group's limits
@@ -20,9 +21,34 @@ const (
 	noLimit      = ^uint64(0)
 )
 
+type quotaArgs struct{ command, _ uint64 }
+
+// searchQuotas is [search] in the tree of quotas, which is missing while they are off.
+func searchQuotas(f *os.File, kind uint32, each func(group uint64, data []byte)) error {
+	if err := search(f, quotaTree, 0, kind, each); !errors.Is(err, unix.ENOENT) {
+		return err
+	}
+	return nil
+}
+
+func hasQuotas(f *os.File) (on bool, err error) {
+	err = searchQuotas(f, groupStatus, func(_ uint64, data []byte) {
+		on = binary.LittleEndian.Uint64(data[16:])&quotaOn != 0
+	})
+	return on, err
+}
+
+// unlessOff is the error of a request that is needless without quota groups.
+func unlessOff(err error) error {
+	if errors.Is(err, unix.ENOTCONN) {
+		return nil
+	}
+	return err
+}
+
 // startQuota makes the kernel count, and count again if it says that it is wrong. Idempotent.
 func startQuota(f *os.File) error {
-	if err := ioctl(f, ioQuotaCtl, &struct{ command, _ uint64 }{command: enableQuota}); err != nil {
+	if err := ioctl(f, ioQuotaCtl, &quotaArgs{command: enableQuota}); err != nil {
 		return err
 	}
 	_, err := recount(f)
@@ -42,7 +68,7 @@ func recount(f *os.File) (lost bool, err error) {
 
 // lostCount is whether the kernel said at the last commit that its count is wrong.
 func lostCount(f *os.File) (lost bool, err error) {
-	err = search(f, quotaTree, 0, groupStatus, func(_ uint64, data []byte) {
+	err = searchQuotas(f, groupStatus, func(_ uint64, data []byte) {
 		lost = binary.LittleEndian.Uint64(data[16:])&inconsistent != 0
 	})
 	return lost, err
@@ -65,11 +91,10 @@ func counting(f *os.File) (bool, error) {
 
 // limit is how many bytes may be in a subvolume; 0: any number.
 func limit(f *os.File, id uint64, size int64) error {
-	most := uint64(size)
 	if size <= 0 {
-		most = noLimit
+		return unlessOff(ioctl(f, ioGroupLimit, &limitArgs{id: id, flags: limitRefers, refers: noLimit}))
 	}
-	return ioctl(f, ioGroupLimit, &limitArgs{id: id, flags: limitRefers, refers: most})
+	return ioctl(f, ioGroupLimit, &limitArgs{id: id, flags: limitRefers, refers: uint64(size)})
 }
 
 // limitArgs sets those of a group's limits that the flags name.
@@ -99,7 +124,7 @@ func limitOf(f *os.File, id uint64) (size int64, err error) {
 // limits are those of all subvolumes that have one, by their IDs.
 func limits(f *os.File) (map[uint64]int64, error) {
 	sizes := map[uint64]int64{}
-	return sizes, search(f, quotaTree, 0, groupLimit, func(group uint64, data []byte) {
+	return sizes, searchQuotas(f, groupLimit, func(group uint64, data []byte) {
 		if flags := binary.LittleEndian.Uint64(data); flags&limitRefers != 0 {
 			sizes[group] = int64(binary.LittleEndian.Uint64(data[8:]))
 		}
@@ -109,7 +134,7 @@ func limits(f *os.File) (map[uint64]int64, error) {
 // groups is how many bytes each group refers to, by its ID.
 func groups(f *os.File) (map[uint64]int64, error) {
 	counts := map[uint64]int64{}
-	return counts, search(f, quotaTree, 0, groupInfo, func(id uint64, data []byte) {
+	return counts, searchQuotas(f, groupInfo, func(id uint64, data []byte) {
 		counts[id] = int64(binary.LittleEndian.Uint64(data[8:]))
 	})
 }
@@ -125,7 +150,7 @@ func dropGroups(f *os.File) error {
 		there := id < firstInode || id>>48 != 0 // the top of the file system, or a group that somebody else has made
 		err := search(f, rootTree, id, rootItem, func(uint64, []byte) { there = true })
 		if err == nil && !there {
-			err = ioctl(f, ioGroupCreate, &struct{ create, id uint64 }{id: id})
+			err = unlessOff(ioctl(f, ioGroupCreate, &struct{ create, id uint64 }{id: id}))
 		}
 		if err != nil && !errors.Is(err, unix.EBUSY) && !errors.Is(err, unix.ENOENT) {
 			errs = append(errs, err)

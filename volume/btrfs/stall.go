@@ -67,9 +67,15 @@ func (s *Store) metadataOf(name string) (bytes int64, err error) {
 
 // treeSize is 0 if there is no subvolume with that ID.
 func treeSize(f *os.File, id uint64) (bytes int64, err error) {
-	const bytesUsed = 192 // in struct btrfs_root_item
+	t, err := treeOf(f, id)
+	return t.size, err
+}
+
+func treeOf(f *os.File, id uint64) (t tree, err error) {
+	const generation, bytesUsed = 160, 192 // in struct btrfs_root_item
+	t.id = id
 	err = search(f, rootTree, id, rootItem, func(_ uint64, data []byte) {
-		bytes = int64(binary.LittleEndian.Uint64(data[bytesUsed:]))
+		t.changed, t.size = binary.LittleEndian.Uint64(data[generation:]), int64(binary.LittleEndian.Uint64(data[bytesUsed:]))
 	})
-	return bytes, err
+	return t, err
 }

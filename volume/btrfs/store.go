@@ -22,12 +22,14 @@ const (
 )
 
 // Create implements volume.Store.
-func (s *Store) Create(_ context.Context, name string, size int64) error {
+func (s *Store) Create(ctx context.Context, name string, size int64) error {
 	dir, err := s.At(name)
 	if err != nil {
 		return err
 	}
-	if err = create(dir, size); err == nil && size > 0 {
+	if size <= 0 {
+		err = create(dir, size)
+	} else if err = s.withQuotas(ctx, func() error { return create(dir, size) }); err == nil {
 		_, err = s.chooseLaziness()
 	}
 	if err != nil {
@@ -100,6 +102,7 @@ func (s *Store) Path(name string) (string, error) {
 func (s *Store) Remove(_ context.Context, name string) error {
 	s.refused.Delete(name)
 	s.lastCount.Delete(name)
+	s.meter.forget(name)
 	return shelf.Remove(s.Shelf, name, deleteVolume)
 }
 

@@ -24,10 +24,10 @@ type subvolInfo struct {
 	id              uint64
 	_               [256]byte
 	_               [2]uint64
-	changed         uint64 // the last transaction that has changed it
+	changed         uint64 // the last committed transaction that has changed it
 	_               uint64
 	uuid, parent, _ [16]byte
-	_               uint64
+	touched         uint64 // the last transaction that has changed an inode, also the one that is open
 	made            uint64 // the transaction that has made it
 	_               [2 + 8 + 8]uint64
 }

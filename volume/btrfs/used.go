@@ -10,9 +10,15 @@ import (
 
 // Used implements volume.Meter. It is what the quota group said at the last commit, so it counts whole extents and
 // metadata as the limit does. Nested subvolumes are added, because they count once the volume has moved. In a
-// lazy pool that is of the last count, so a volume of few files is measured by looking at them.
+// lazy pool that is of the last count, so a volume of few files is measured by looking at them. Without quota
+// groups it is what the [meter] says, which is later for a volume of many files.
 func (s *Store) Used(name string) (bytes int64, err error) {
 	return shelf.Used(s.Shelf, name, func(path string) (int64, error) {
+		if on, err := Limits(s.top); err != nil {
+			return 0, err
+		} else if !on && s.image {
+			return s.measure(name, path)
+		}
 		counted, err := s.countOf(name, path)
 		if lazy, unknown := s.lazy(); err != nil || !lazy {
 			return counted, errors.Join(err, unknown)
@@ -23,6 +29,19 @@ func (s *Store) Used(name string) (bytes int64, err error) {
 		}
 		return seen, err
 	})
+}
+
+func (s *Store) measure(name, path string) (int64, error) {
+	trees, err := treesOf(path)
+	pool, unread := readCounter(s.gauge.data.used)
+	if err := errors.Join(err, unread); err != nil {
+		return 0, err
+	}
+	bytes, err := s.meter.used(name, trees, pool)
+	if err == nil {
+		s.lastCount.Store(name, bytes)
+	}
+	return bytes, err
 }
 
 // countOf is the last figure while the kernel counts, because that begins at 0.
@@ -44,23 +63,36 @@ const fewFiles = 1000
 
 // referenced is how many bytes a subvolume and those in it refer to.
 func referenced(path string) (bytes int64, err error) {
-	info, err := subvolume(path)
+	trees, err := treesOf(path)
 	if err != nil {
 		return 0, err
 	}
 	err = at(path, func(f *os.File) error {
 		counts, err := groups(f)
-		if err != nil {
-			return err
+		for _, t := range trees {
+			bytes += counts[t.id]
 		}
+		return err
+	})
+	return bytes, err
+}
+
+// treesOf are those of a subvolume and of all in it.
+func treesOf(path string) (all []tree, err error) {
+	info, err := subvolume(path)
+	if err != nil {
+		return nil, err
+	}
+	err = at(path, func(f *os.File) error {
 		for next := []uint64{info.id}; len(next) > 0; {
+			t, unread := treeOf(f, next[0])
 			inside, err := subvolumesIn(f, next[0])
-			if err != nil {
+			if err := errors.Join(unread, err); err != nil {
 				return err
 			}
-			bytes, next = bytes+counts[next[0]], append(next[1:], inside...)
+			all, next = append(all, t), append(next[1:], inside...)
 		}
 		return nil
 	})
-	return bytes, err
+	return all, err
 }
