@@ -88,6 +88,7 @@ type Store struct {
 	// dryRun is for how long the kernel may try a stream before it is sent.
 	dryRun  time.Duration
 	refused sync.Map // names of the volumes of which the kernel could not make the last stream
+	staging staging
 
 	gauge     *gauge     // of a pool, else nil
 	large     int64      // bytes of metadata from which a pool may be lazy

@@ -110,8 +110,12 @@ func (s *source) takeDraft() error {
 	if err := deleteSubvolume(s.draftPath()); err != nil {
 		return err
 	}
+	var flags uint64
+	if len(s.of.sources) == 1 { // it gets no grafts, and to make it read-only later would take a commit
+		flags = readOnly
+	}
 	return s.of.open(s.path, func(f *os.File) error {
-		if err := snapshotOf(f, s.draftPath(), 0); err != nil {
+		if err := snapshotOf(f, s.draftPath(), flags); err != nil {
 			return err
 		}
 		var after subvolInfo

@@ -62,8 +62,15 @@ func (g *group) snapshot(ctx context.Context) (err error) {
 	if err != nil || len(stale) == 0 {
 		return err
 	}
-	if g.single() {
-		return g.members[0].snapshotAlone()
+	// One subvolume alone needs no draft. Its moment holds for the others if they are still unchanged afterwards.
+	if only := stale[0]; len(stale) == 1 && len(only.of.sources) == 1 {
+		if err := only.of.snapshotAlone(); err != nil || g.single() {
+			return err
+		}
+		stale, err = g.staleAfterFlush()
+		if err != nil || !slices.ContainsFunc(stale, func(s *source) bool { return s != only }) {
+			return err
+		}
 	}
 	defer func() {
 		for _, m := range g.members {
@@ -79,8 +86,10 @@ func (g *group) snapshot(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := g.sync(); err != nil { // the content has to be on the disk before the names
-		return err
+	if g.subvolumes() > len(g.members) { // grafts have to be on the disk before the names, as drafts are
+		if err := g.sync(); err != nil {
+			return err
+		}
 	}
 	for _, m := range g.members {
 		if err := m.publish(moment); err != nil {

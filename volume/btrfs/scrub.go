@@ -76,7 +76,7 @@ func (s *Store) Amend(name, id string, mend func(dir string) error) error {
 		return err
 	}
 	draft := path + half
-	if err := deleteSubvolume(draft); err != nil {
+	if err := errors.Join(deleteSubvolume(draft), s.staging.drop(filepath.Dir(path), id)); err != nil {
 		return err
 	}
 	if err = copySubvolume(path, draft, 0); err == nil {

@@ -16,7 +16,12 @@ import (
 // Restore implements volume.Snapshotter. Files that were there pass on their size; else there is no limit until
 // Create sets one.
 func (s *Store) Restore(_ context.Context, name, id string) error {
-	return shelf.Restore(s.Shelf, name, id, restore)
+	return shelf.Restore(s.Shelf, name, id, func(from string) error {
+		if err := s.staging.drop(filepath.Dir(from), ""); err != nil {
+			return err
+		}
+		return restore(from)
+	})
 }
 
 func restore(from string) error {
@@ -54,6 +59,9 @@ func (s *Store) Retire(_ context.Context, name string) error {
 func (s *Store) Forget(_ context.Context, name, id string) error {
 	return shelf.Forget(s.Shelf, name, id, func(path string) error {
 		busy, err := s.inLongCount()
+		if err == nil {
+			err = s.staging.drop(filepath.Dir(path), id)
+		}
 		if err == nil {
 			err = s.forgetSnapshot(name, path, busy)
 		}

@@ -1,6 +1,8 @@
 package btrfs
 
 import (
+	"bytes"
+	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
@@ -53,6 +55,71 @@ func TestIdleVolumesCommitNothing(t *testing.T) {
 	if n := fewestCommits(t, s, func() {}, func() { snapshotID(t, s, "a"); snapshotID(t, s, "a", "b") }); n != 0 {
 		t.Errorf("a look at idle volumes takes %d commits", n)
 	}
+}
+
+// copyOf sends a snapshot of volume a to the volume copy.
+func copyOf(t *testing.T, s *Store, id, base string) (receive func()) {
+	var stream bytes.Buffer
+	check(t, s.Send(t.Context(), "a", id, base, &stream))
+	return func() {
+		_, err := s.Receive(t.Context(), "copy", &stream)
+		check(t, err)
+	}
+}
+
+func TestOneCommitARound(t *testing.T) {
+	s := open(t, small(t))
+	path := made(t, s, "a", 0)
+	made(t, s, "b", 0)
+	write := func() { check(t, os.WriteFile(filepath.Join(path, rand.Text()), make([]byte, 8192), 0o600)) }
+	for _, names := range [][]string{{"a"}, {"a", "b"}} {
+		if n := fewestCommits(t, s, write, func() { snapshotID(t, s, names...) }); n != 1 {
+			t.Errorf("a snapshot of %v takes %d commits", names, n)
+		}
+	}
+	var base, id string
+	var receive func()
+	n := fewestCommits(t, s, func() {
+		write()
+		base, id = id, snapshotID(t, s, "a")
+		receive = copyOf(t, s, id, base)
+	}, func() {
+		if receive(); base != "" {
+			check(t, s.Forget(t.Context(), "copy", base))
+		}
+	})
+	if n != 1 {
+		t.Errorf("a copy takes %d commits", n)
+	}
+	check(t, s.Forget(t.Context(), "copy", id))
+	if left, err := os.ReadDir(filepath.Join(s.top, "copy")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("after the last snapshot, %v is left: %v", left, err)
+	}
+}
+
+func TestStagingIsUsedOnlyWhileItEqualsTheBase(t *testing.T) {
+	s := open(t, small(t))
+	path, dir := made(t, s, "a", 0), filepath.Join(s.top, "copy")
+	stray := func(dir string) error { return os.WriteFile(filepath.Join(dir, "stray"), nil, 0o600) }
+	next := func(when, base string, want bool) string {
+		t.Helper()
+		check(t, os.Mkdir(filepath.Join(path, when), 0o700))
+		id := snapshotID(t, s, "a")
+		copyOf(t, s, id, base)()
+		if _, err := os.Stat(filepath.Join(dir, id, "stray")); (err == nil) != want {
+			t.Errorf("%s: the stray file: %v", when, err)
+		}
+		if left, err := filepath.Glob(filepath.Join(dir, "*"+half)); err != nil || len(left) != 1 {
+			t.Errorf("%s: there is %v, %v", when, left, err)
+		}
+		return id
+	}
+	first := next("at first", "", false)
+	check(t, stray(s.staging.byDir[dir].path))
+	second := next("after a write to it", first, false)
+	check(t, s.Amend("copy", second, stray))
+	next("after a repair", second, true)
+	next("from an older base", first, false)
 }
 
 // No change is synced here, so each is in memory only when the snapshot is asked for.

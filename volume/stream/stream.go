@@ -51,7 +51,10 @@ type Incoming struct {
 	After    volume.Part // what the receiver has already, and what is sent goes on from; Bytes 0: nothing
 	// Own is set by a receiver whose directory has inodes in common with others, which are to keep them: Fill copies those
 	// before it changes them. It has those with several names of which all are in the directory.
-	Own      map[uint64]bool
+	Own map[uint64]bool
+	// Await is for how many files Fill waits until their data is written, so that it returns their write errors. Fill
+	// counts it down: if it is negative afterwards there were more, and only a sync tells how they fared.
+	Await    int
 	commands reader
 }
 
@@ -96,7 +99,11 @@ func (in *Incoming) Fill(ctx context.Context, dir string, done func() error) (er
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, t.close()) }()
+	t.await = in.Await
+	defer func() {
+		err = errors.Join(err, t.close())
+		in.Await = t.await
+	}()
 	if in.After.Bytes > 0 { // the first command is sent again: it says whose snapshot it is
 		c, err := in.commands.next()
 		if err == nil {

@@ -27,6 +27,7 @@ type tree struct {
 	written     *os.File
 	writtenPath string
 	unflushed   int // bytes that it was given since they were last on their way to the disk
+	await       int // see [Incoming.Await]
 }
 
 func openTree(path string, own map[uint64]bool) (*tree, error) {
@@ -41,7 +42,12 @@ func (t *tree) closeWritten() error {
 	if f == nil {
 		return nil
 	}
-	err := t.flush(unix.SYNC_FILE_RANGE_WRITE)
+	var err error
+	if t.await--; t.await >= 0 {
+		err = t.flush(unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)
+	} else if t.unflushed > 0 {
+		err = t.flush(unix.SYNC_FILE_RANGE_WRITE)
+	}
 	t.written = nil
 	return errors.Join(err, f.Close())
 }
@@ -50,9 +56,6 @@ func (t *tree) closeWritten() error {
 const flushAfter = 1 << 20
 
 func (t *tree) flush(flags int) error {
-	if t.unflushed == 0 {
-		return nil
-	}
 	t.unflushed = 0
 	return unix.SyncFileRange(int(t.written.Fd()), 0, 0, flags)
 }
@@ -73,6 +76,12 @@ func (t *tree) do(c *command) error {
 		return t.write(path, c.attrs[attrData], int64(c.number(attrOffset)))
 	case cmdClone:
 		return t.clone(path, c)
+	case cmdTruncate: // it writes zeros to the rest of the last block
+		f, err := t.forWriting(path)
+		if err != nil {
+			return err
+		}
+		return f.Truncate(int64(c.number(attrSize)))
 	}
 	if err := t.closeWritten(); err != nil { // its name may change
 		return err
@@ -139,8 +148,6 @@ func change(fd int, c *command) error {
 			return nil // a write or a new owner has taken it away
 		}
 		return c.unlessProperty(err)
-	case cmdTruncate:
-		return beneath.Regular(fd, os.O_RDWR, func(f *os.File) error { return f.Truncate(int64(c.number(attrSize))) })
 	case cmdChmod:
 		return unix.Chmod(self, uint32(c.number(attrMode)))
 	case cmdChown:
