@@ -11,10 +11,8 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"sync"
 
-	"github.com/rundigitalplatform/rookery/durable"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -55,23 +53,17 @@ func Open(path string) (*Ledger, error) {
 	case content.Version > version:
 		return nil, fmt.Errorf("%s was written by a later version of rookery: install that", path)
 	}
+	f := &file{path: path}
 	return New(content, func(c Content) error {
-		if err := write(path, c); err != nil {
+		data, err := json.Marshal(c)
+		if err == nil {
+			err = f.replace(data)
+		}
+		if err != nil {
 			return fmt.Errorf("write %s: %w", path, err)
 		}
 		return nil
 	}), nil
-}
-
-func write(path string, c Content) error {
-	data, err := json.Marshal(c)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	return durable.Replace(path, data)
 }
 
 // Content is what there is now. The caller must not change it.

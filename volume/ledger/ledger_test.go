@@ -62,3 +62,22 @@ func TestAdopted(t *testing.T) {
 		}
 	}
 }
+
+func TestFileTakesTurnsWithItsSpare(t *testing.T) {
+	f := file{path: filepath.Join(t.TempDir(), "ledger.json")}
+	has := func(path, want string) {
+		t.Helper()
+		if data, err := os.ReadFile(path); err != nil || strings.TrimSpace(string(data)) != want {
+			t.Errorf("%s has %.20q, want %.20q: %v", path, data, want, err)
+		}
+	}
+	last := "first"
+	must(t, f.replace([]byte(last)), os.Link(f.path, f.path+".backup"))
+	for _, text := range []string{strings.Repeat("long", block), "short", "shorter", "x", "y"} {
+		must(t, f.replace([]byte(text)))
+		has(f.path, text)
+		has(f.path+".spare", last)
+		last = text
+	}
+	has(f.path+".backup", "first")
+}
