@@ -242,7 +242,8 @@ func (t *site) disks() (all []admin.Problem) {
 			all = append(all, admin.Problem{
 				ID: "volumes/" + peer + "/full", Severity: admin.Critical, See: admin.SeeKept,
 				What: "peer " + peer + " has no room left for replicated volumes: writes to them and copies to it fail",
-				Do:   "free space on its disk, delete snapshots or what `rookery volumes kept` lists, or move volumes away",
+				Do: "free space on its disk, move volumes away, or delete any snapshots and what `rookery volumes kept` lists. " +
+					"If a peer with copies is off, start it: files that were replaced since take room until it has caught up",
 			})
 		}
 		claims := slices.DeleteFunc(t.inventories[peer].Lost, func(claim string) bool {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/host/blockstat"
 	"github.com/rundigitalplatform/rookery/test/lab"
 )
 
@@ -111,7 +112,7 @@ func (b *bench) poolsWritten() (bytes int64, err error) {
 		if err != nil || !strings.HasPrefix(string(image), b.lab.Dir+"/") {
 			continue // another one, or it has just gone
 		}
-		written, err := deviceWritten(filepath.Dir(filepath.Dir(device)))
+		written, err := blockstat.Written(filepath.Dir(filepath.Dir(device)))
 		if err != nil {
 			return 0, err
 		}

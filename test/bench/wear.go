@@ -10,12 +10,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/rundigitalplatform/rookery/internal/host/blockstat"
 	"github.com/rundigitalplatform/rookery/test/image"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
@@ -211,27 +209,10 @@ func (b *bench) dailyWrites(ctx context.Context, l *lab.Lab, length time.Duratio
 
 func disksWritten(l *lab.Lab) (bytes [3]int64, err error) {
 	for i := range bytes {
-		var stat unix.Stat_t
-		if err := unix.Stat(filepath.Join(l.Dir, fmt.Sprint("h", i+1), "rookery"), &stat); err != nil {
-			return bytes, err
-		}
-		bytes[i], err = deviceWritten(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev)))
+		bytes[i], err = blockstat.WrittenBelow(filepath.Join(l.Dir, fmt.Sprint("h", i+1), "rookery"))
 		if err != nil {
 			return bytes, err
 		}
 	}
 	return bytes, nil
-}
-
-// deviceWritten is how many bytes a block device has got, by its directory in sysfs.
-func deviceWritten(device string) (int64, error) {
-	stat, err := os.ReadFile(filepath.Join(device, "stat"))
-	if err != nil {
-		return 0, err
-	}
-	sectors, err := strconv.ParseInt(strings.Fields(string(stat))[6], 10, 64)
-	if err != nil {
-		return 0, fmt.Errorf("read what was written to %s: %w", device, err)
-	}
-	return sectors * 512, nil
 }

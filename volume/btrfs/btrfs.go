@@ -49,6 +49,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -100,6 +101,9 @@ type Store struct {
 	switching sync.Mutex // keeps quota groups from going off just before a size is set
 	meter     *meter
 
+	reserve   int64        // see [Config]
+	reclaimed atomic.Int64 // what the pool had been written at the last [Store.reclaim]
+
 	stop context.CancelFunc
 	done sync.WaitGroup
 }
@@ -119,7 +123,7 @@ func openStore(cfg Config, countEvery time.Duration) (*Store, error) {
 	top := filepath.Join(cfg.Dir, "pool")
 	s := &Store{
 		Shelf: shelf.Shelf(top), log: cfg.Log, freeze: cfg.Freeze, top: top, keepEvery: time.Minute, dryRun: dryRun,
-		large: largePool, stalling: largeVolume,
+		large: largePool, stalling: largeVolume, reserve: cfg.Reserve,
 	}
 	if err := os.MkdirAll(s.top, 0o700); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)

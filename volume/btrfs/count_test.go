@@ -30,7 +30,6 @@ func counter(t *testing.T, cfg Config) (s *Store, ok func(error)) {
 
 // commitNow also has the kernel delete what it has put off.
 func commitNow(s *Store) error {
-	const ioSync = 0x9408
 	return at(s.top, func(f *os.File) error { return ioctl(f, ioSync, new(int)) })
 }
 

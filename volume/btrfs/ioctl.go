@@ -14,6 +14,7 @@ const (
 	ioResize     = 0x50009403
 	ioTreeSearch = 0xd0009411
 
+	ioSync         = 0x9408
 	ioStartCommit  = 0x80089418
 	ioSnapCreate   = 0x50009417
 	ioSubvolCreate = 0x50009418

@@ -68,6 +68,9 @@ func (s *Store) Forget(_ context.Context, name, id string) error {
 		if err == nil {
 			err = forgetGrafts(filepath.Dir(path), id)
 		}
+		if err == nil {
+			err = s.reclaim()
+		}
 		if errors.Is(err, unix.EPERM) {
 			return errors.New("it is being sent")
 		}

@@ -247,3 +247,26 @@ func TestMeterRests(t *testing.T) {
 		}
 	}
 }
+
+// The writer replaces its file in each round, and the pool has room for three of them.
+func TestForgottenSnapshotsMakeRoom(t *testing.T) {
+	cfg := small(t)
+	cfg.Dir = disk(t, 170<<20)
+	s := open(t, cfg)
+	path, last := filepath.Join(made(t, s, "a", 0), "file"), ""
+	for range 5 {
+		check(t, file(path, 12<<20))
+		id := snapshotID(t, s, "a")
+		if last != "" {
+			before := s.reclaimed.Load()
+			old, err := subvolume(filepath.Join(s.top, "a", last))
+			if check(t, err, s.Forget(t.Context(), "a", last)); s.reclaimed.Load() == before {
+				t.Fatal("the kernel is not hurried")
+			}
+			for size := int64(1); size > 0; time.Sleep(10 * time.Millisecond) {
+				check(t, at(s.top, func(f *os.File) (err error) { size, err = treeSize(f, old.id); return err }))
+			}
+		}
+		last = id
+	}
+}
