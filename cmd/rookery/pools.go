@@ -34,12 +34,12 @@ func poolsCommand() *cobra.Command {
 
 func printPools(out io.Writer, all []inventory.Pool) error {
 	w, notes := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0), ""
-	fmt.Fprintln(w, "PEER\tPOOL\tSTATE\tSIZE\tUSED\tROOM\tDATA\tDIRECTORY")
+	fmt.Fprintln(w, "PEER\tPOOL\tSTATE\tSIZE\tUSED\tROOM\tDATA\tWRITTEN/DAY\tDIRECTORY")
 	for _, p := range all {
 		state, sizes := "ready", "-\t-\t-"
 		switch {
 		case p.Name == "":
-			fmt.Fprintf(w, "%s\t-\tunknown\t%s\t-\t-\n", p.Peer, sizes)
+			fmt.Fprintf(w, "%s\t-\tunknown\t%s\t-\t-\t-\n", p.Peer, sizes)
 			notes += fmt.Sprintf("\n%s does not list its pools: %s", p.Peer, cli.Printable(p.Fault))
 			continue
 		case p.Fault != "":
@@ -50,7 +50,11 @@ func printPools(out io.Writer, all []inventory.Pool) error {
 		if size := func(bytes int64) string { return units.BytesSize(float64(bytes)) }; p.Size > 0 {
 			sizes = size(p.Size) + "\t" + size(p.Used) + "\t" + size(p.Room)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", p.Peer, p.Name, state, sizes, len(p.Data), cli.Printable(p.Dir))
+		written := "-"
+		if p.WrittenDaily > 0 {
+			written = units.BytesSize(float64(p.WrittenDaily))
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", p.Peer, p.Name, state, sizes, len(p.Data), written, cli.Printable(p.Dir))
 		if why := cmp.Or(p.Fault, p.Stuck); why != "" {
 			notes += fmt.Sprintf("\nPool %s of %s: %s", p.Name, p.Peer, cli.Printable(why))
 		}

@@ -148,6 +148,8 @@ type Pool struct {
 	Used int64 `json:"used"`
 	Free int64 `json:"free"`
 	Room int64 `json:"room"`
+	// WrittenDaily is how many bytes its disk has been written a day, by anybody, since the machine booted; 0: unknown.
+	WrittenDaily int64 `json:"writtenDaily,omitempty"`
 	// Data are the volumes, copies, snapshots and kept data in it: by their claims, as far as those are known.
 	Data      []string   `json:"data"`
 	Fault     string     `json:"fault,omitempty"`     // why it cannot be used; "": it can

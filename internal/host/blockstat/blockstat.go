@@ -3,9 +3,11 @@
 package blockstat
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -31,4 +33,25 @@ func WrittenBelow(path string) (int64, error) {
 		return 0, fmt.Errorf("find the device of %s: %w", path, err)
 	}
 	return Written(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(uint64(stat.Dev)), unix.Minor(uint64(stat.Dev))))
+}
+
+// Daily is [WrittenBelow] a day, on average since the machine booted; 0: that is not known.
+func Daily(path string) (int64, error) {
+	written, err := WrittenBelow(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return 0, nil
+	}
+	var up unix.Timespec
+	if err := errors.Join(err, unix.ClockGettime(unix.CLOCK_BOOTTIME, &up)); err != nil {
+		return 0, err
+	}
+	return daily(written, time.Duration(up.Nano())), nil
+}
+
+// daily is 0 in the first hour, in which it would mostly be what the boot has written.
+func daily(written int64, up time.Duration) int64 {
+	if up < time.Hour {
+		return 0
+	}
+	return int64(float64(written) * 24 / up.Hours())
 }

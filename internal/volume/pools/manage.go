@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/host/blockstat"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -244,8 +245,10 @@ func (s *Set) List() (all []inventory.Pool) {
 
 func (s *Set) measure(d *disk, p *inventory.Pool) (err error) {
 	var fs unix.Statfs_t
-	if err = unix.Statfs(d.dir, &fs); errors.Is(err, unix.ENOENT) { // there has never been a volume
-		err = unix.Statfs(filepath.Dir(d.dir), &fs)
+	dir := d.dir
+	if err = unix.Statfs(dir, &fs); errors.Is(err, unix.ENOENT) { // there has never been a volume
+		dir = filepath.Dir(dir)
+		err = unix.Statfs(dir, &fs)
 	}
 	if err != nil {
 		return err
@@ -253,6 +256,9 @@ func (s *Set) measure(d *disk, p *inventory.Pool) (err error) {
 	p.Size, p.Used = int64(fs.Blocks)*int64(fs.Bsize), int64(fs.Blocks-fs.Bfree)*int64(fs.Bsize)
 	p.Free = int64(fs.Bavail) * int64(fs.Bsize)
 	p.Room, err = s.cfg.Room(d.replicatedDir())
+	if err == nil {
+		p.WrittenDaily, err = blockstat.Daily(dir)
+	}
 	quotas := d.engine().Quotas
 	if err != nil || quotas == nil {
 		return err
