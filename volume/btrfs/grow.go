@@ -86,6 +86,7 @@ func (p *pool) look() (time.Duration, error) {
 			return longPause, fmt.Errorf("commit: %w", err)
 		}
 	}
+	trimmed := p.keepWhole()
 	host, err := hostRoom(p.dir, p.reserve)
 	if err != nil {
 		return longPause, err
@@ -97,7 +98,7 @@ func (p *pool) look() (time.Duration, error) {
 	if err != nil {
 		free.data = math.MaxInt64 // nothing can be done about it soon, but commits are still needed
 	}
-	return pause(free), err
+	return pause(free), errors.Join(trimmed, err)
 }
 
 // grow makes the image larger. Its size changes when all of the new blocks are there, so what is cut off before that never was.

@@ -24,6 +24,7 @@ type pool struct {
 	top           string // where it is mounted
 	step, reserve int64
 	gauge         *gauge // while it is watched
+	allocated     int64  // the most bytes that the image has had on the disk since it was made whole
 }
 
 // openPool mounts the image of a directory on top, and makes it if there is none. nil: none is needed.
@@ -52,7 +53,10 @@ func openPool(cfg Config, top string) (*pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p, p.open()
+	if err := p.open(); err != nil {
+		return nil, err
+	}
+	return p, p.keepWhole() // the first call only notes what it has
 }
 
 // lock is held while the image or what it is attached to may change.
@@ -197,11 +201,49 @@ func whole(f *os.File) error {
 		return err
 	}
 	if stat.Blocks*512 < stat.Size {
-		if err := unix.Fallocate(int(f.Fd()), 0, 0, stat.Size); err != nil {
+		if err := inPieces(stat.Size, func(from, length int64) error { return unix.Fallocate(int(f.Fd()), 0, from, length) }); err != nil {
 			return err
 		}
 	}
 	return f.Truncate(stat.Size)
+}
+
+// inPieces allocates a length bit by bit. ZFS refuses a request above its free space, whatever the file has already.
+func inPieces(size int64, allocate func(from, length int64) error) error {
+	const piece = 4 * growUnit
+	for from := int64(0); from < size; from += piece {
+		if err := allocate(from, min(piece, size-from)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepWhole allocates the image again if it has lost blocks, as by an fstrim of the pool.
+func (p *pool) keepWhole() error {
+	var stat unix.Stat_t
+	if err := unix.Stat(p.image, &stat); err != nil {
+		return err
+	}
+	if has := stat.Blocks * 512; has > p.allocated-growUnit {
+		p.allocated = max(p.allocated, has)
+		return nil
+	}
+	unlock, err := p.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	image, err := os.OpenFile(p.image, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer image.Close()
+	if err := errors.Join(whole(image), unix.Fstat(int(image.Fd()), &stat)); err != nil {
+		return fmt.Errorf("allocate what was trimmed from the image: %w: free disk space", err)
+	}
+	p.allocated = stat.Blocks * 512
+	return nil
 }
 
 // isMount is whether something is mounted at a directory.

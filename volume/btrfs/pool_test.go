@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -91,6 +92,39 @@ func TestPoolGrows(t *testing.T) {
 	}
 	if err := file(filepath.Join(path, "b"), 45<<20); err != nil {
 		t.Errorf("more than there was room for at first: %v", err)
+	}
+}
+
+func TestTrimmedPoolIsAllocatedAgain(t *testing.T) {
+	cfg := small(t)
+	cfg.Step = 256 << 20
+	s := open(t, cfg)
+	if out, err := exec.Command("fstrim", s.top).CombinedOutput(); err != nil {
+		t.Skipf("the pool cannot be trimmed: %v: %s", err, out)
+	}
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		var stat unix.Stat_t
+		if err := unix.Stat(filepath.Join(cfg.Dir, "pool.img"), &stat); err != nil || time.Now().After(deadline) {
+			t.Fatalf("%d of %d bytes are allocated: %v", stat.Blocks*512, stat.Size, err)
+		} else if stat.Blocks*512 >= stat.Size-growUnit {
+			return
+		}
+	}
+}
+
+// ZFS reserves nothing, and only holds each request against its free space.
+func TestAllocationOnZFS(t *testing.T) {
+	const size, free int64 = 10<<30 + 4096, 200 << 20
+	var end int64
+	err := inPieces(size, func(from, length int64) error {
+		if length > free || from != end {
+			return unix.ENOSPC
+		}
+		end += length
+		return nil
+	})
+	if err != nil || end != size {
+		t.Errorf("%d bytes are allocated: %v", end, err)
 	}
 }
 
