@@ -380,6 +380,8 @@ fuzz: deps-go
 bench: build
 	if grep -qE '$(BENCH)' <<<proxy; then test/bench/tools.sh; fi
 	if grep -qE '$(BENCH)' <<<compose; then $(MAKE) bin/docker-compose bin/systems/debian13; fi
+	if grep -qE '$(BENCH)' <<<trouble; then $(MAKE) bin/systems/docker; fi
+	if grep -qE '$(BENCH)' <<<$$'trouble\ncutoff\nlossy\nbusy'; then $(MAKE) bin/systems/debian13; fi
 	if grep -qE '$(BENCH)' <<<console; then $(MAKE) console/node_modules/.package-lock.json; fi
 	go run ./test/bench -bin bin -run '$(BENCH)'
 

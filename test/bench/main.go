@@ -8,6 +8,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -41,10 +42,17 @@ type figure struct {
 	yardstick string
 	budget    float64
 	atLeast   bool // the budget is a lower bound
+	binding   bool // also a budget of 0 is one
+}
+
+// atMost gives a count its budget, which may be 0.
+func (f figure) atMost(n int) figure {
+	f.budget, f.binding = float64(n), true
+	return f
 }
 
 func (f figure) verdict() string {
-	if f.budget == 0 {
+	if f.budget == 0 && !f.binding {
 		return "-" // measured for the record
 	}
 	if (f.atLeast && f.value >= f.budget) || (!f.atLeast && f.value <= f.budget) {
@@ -80,6 +88,10 @@ func groups() []group {
 		{"sync", measureSync, false},
 		{"console", measureConsole, false},
 		{"halfdead", measureHalfDead, false},
+		{"trouble", measureTrouble, false},
+		{"cutoff", measureCutOff, false},
+		strained("lossy", (*testbed).onLossyLine),
+		strained("busy", (*testbed).besideBusyLoops),
 		{"single", measureSingle, true},
 		{"many", measureMany, true},
 		{"idle", measureIdle, true},
@@ -106,9 +118,9 @@ type bench struct {
 	bigMB    int // of the larger volume in bigvolume
 }
 
-// inLab gives use a lab of its own.
+// inLab gives use a lab of its own. A second one at the same time needs a short name in o.Dir.
 func (b *bench) inLab(ctx context.Context, o lab.Options, use func(*lab.Lab) error) (err error) {
-	o.Dir, o.Bin = fmt.Sprintf("%s/rookery-own-%d", os.TempDir(), os.Getpid()), b.bin
+	o.Dir, o.Bin = fmt.Sprintf("%s/rookery-%s-%d", os.TempDir(), cmp.Or(o.Dir, "own"), os.Getpid()), b.bin
 	l, err := lab.Up(ctx, o, b.say)
 	if err == nil {
 		err = use(l)
@@ -203,7 +215,7 @@ func missed(all []figure) error {
 
 func (f figure) bound() string {
 	switch {
-	case f.budget == 0:
+	case f.budget == 0 && !f.binding:
 		return "-"
 	case f.atLeast:
 		return fmt.Sprintf(">= %.4g", f.budget)

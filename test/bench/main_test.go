@@ -27,3 +27,15 @@ func TestAPatternThatMatchesNoGroupIsRefused(t *testing.T) {
 		t.Errorf("have %v, want a refusal that names the groups", err)
 	}
 }
+
+func TestABudgetOfNoRestartsCanBeMissed(t *testing.T) {
+	restart := event{name: "restart", planned: true}
+	if err := missed(restart.figures(outcome{restarts: 1}, outcome{restarts: 1})); err != nil {
+		t.Errorf("as many as Docker: %v", err)
+	}
+	for _, ours := range []outcome{{restarts: 1}, {lostWrites: 1}, {requests: experience{refused: 1}}} {
+		if missed(restart.figures(ours, outcome{})) == nil {
+			t.Errorf("within the budgets: %s", ours)
+		}
+	}
+}

@@ -64,7 +64,7 @@ func (p *proxies) connect(ctx context.Context, to proxy, secure bool) (net.Conn,
 
 // fetch gets a path on a connection, which stays open, and returns the size of the answer.
 func fetch(conn net.Conn, path string) (int64, error) {
-	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		return 0, err
 	}
 	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", path, site); err != nil {

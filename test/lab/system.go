@@ -102,3 +102,12 @@ func (l *Lab) removeCgroups() error {
 	}
 	return errors.Join(errs...)
 }
+
+// PodFreezers are the cgroup.freeze files of the pods that a host has now. It must boot a system.
+func (l *Lab) PodFreezers(host string) ([]string, error) {
+	dir, err := l.cgroup(host)
+	if err != nil {
+		return nil, err
+	}
+	return filepath.Glob(filepath.Join(dir, "*.slice", "*libpod_pod*", "cgroup.freeze"))
+}
