@@ -22,7 +22,7 @@ type event struct {
 	name   string
 	happen func(*testbed, context.Context) error // returns when it is over and undone
 
-	planned     bool // no new connection may be refused
+	planned     bool // no new connection may be refused or fail
 	clusterOnly bool // nothing happens to the Docker host
 	acrossPeers bool // the clients come in through another peer
 }

@@ -57,6 +57,9 @@ func (t *testbed) undergo(ctx context.Context, e event) (_ outcome, completed bo
 		return e.happen(t, ctx)
 	})
 	t.bench.say(fmt.Sprintf("trouble/%s, %s: %s", e.name, t.unit, o))
+	if o.requests.failed > 0 {
+		t.bench.say(fmt.Sprint("  the last failure: ", o.requests.err))
+	}
 	if err != nil {
 		t.bench.say(fmt.Sprintf("trouble/%s, %s: %v", e.name, t.unit, err))
 	}
@@ -72,15 +75,16 @@ func (e event) figures(ours, docker outcome) []figure {
 		return max(o.postgres.longest, o.webSocket.longest, o.requests.longest).Seconds()
 	}
 	refused := count("refused", ours.requests.refused, docker.requests.refused)
+	failed := count("failed-requests", ours.requests.failed, docker.requests.failed)
 	if e.planned {
-		refused = refused.atMost(0)
+		refused, failed = refused.atMost(0), failed.atMost(0)
 	}
 	return []figure{
 		count("restarts", ours.restarts, docker.restarts).atMost(docker.restarts),
 		count("lost-writes", ours.lostWrites, docker.lostWrites).atMost(0),
 		count("lost-postgres-sessions", ours.postgres.lost, docker.postgres.lost),
 		count("lost-websockets", ours.webSocket.lost, docker.webSocket.lost),
-		refused,
+		refused, failed,
 		{name: "trouble/" + e.name + "/longest-wait", value: wait(ours), unit: "s",
 			yardstick: fmt.Sprintf("Docker %.2f", wait(docker))},
 	}
