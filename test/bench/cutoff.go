@@ -18,13 +18,14 @@ func measureCutOff(ctx context.Context, b *bench) (figures []figure, err error) 
 			}
 			acknowledged, replaced, err := t.cutOff(ctx)
 			if err != nil {
-				return fmt.Errorf("%s: %w", name, err)
+				b.say(fmt.Sprintf("%s: %v", name, err))
 			}
-			b.say(fmt.Sprintf("%s: acknowledged for %.2f s, failover after %.1f s", name, acknowledged, replaced))
+			b.say(fmt.Sprintf("%s: acknowledged for %.2f s, waited %.1f s for the failover", name, acknowledged, replaced))
 			figures = append(figures,
 				figure{name: name + "/acknowledges", value: acknowledged, unit: "s", yardstick: "-", budget: 2},
-				figure{name: name + "/failover", value: replaced, unit: "s", yardstick: "-"})
-			return nil
+				figure{name: name + "/failover", value: replaced, unit: "s", yardstick: "-"},
+				holds(name+"/completed", err == nil))
+			return ctx.Err()
 		}
 		for _, as := range []role{asFollower, asLeader} {
 			if err := row("cutoff/"+string(as), as); err != nil {
