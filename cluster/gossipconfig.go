@@ -46,6 +46,7 @@ func (m *Members) gossipConfig(addr netip.Addr) *memberlist.Config {
 	c.AwarenessMaxMultiplier = 2 // a busy board may take 0.8 s for a probe, not 3.2 s
 	c.GossipInterval = gossipInterval
 	c.GossipToTheDeadTime = 30 * time.Second
+	c.UDPBufferSize = maxDatagram
 	c.TCPTimeout = streamTimeout
 	c.PushPullInterval = pushPull
 	// A dead peer that comes back with another address (DHCP) is taken at once;

@@ -36,7 +36,7 @@ const streamsBytes = 2 << 20
 // reads into one buffer and hands on copies.
 type transport struct {
 	udp     *net.UDPConn
-	tcp     *net.TCPListener
+	tcp     net.Listener
 	links   links // nil: none
 	log     *slog.Logger
 	hear    func(packet []byte) bool // takes what is not memberlist's
@@ -59,7 +59,7 @@ var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
 // newTransport listens; the caller shuts it down. hear is given each datagram, and says whether it was meant for it.
 func newTransport(bind netip.AddrPort, links links, hear func([]byte) bool, log *slog.Logger) (*transport, error) {
-	tcp, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(bind))
+	tcp, err := listenTCP(net.TCPAddrFromAddrPort(bind).String())
 	if err != nil {
 		return nil, fmt.Errorf("listen for gossip: %w", err)
 	}

@@ -78,9 +78,7 @@ func setTCP(conn net.Conn, option, value int) error {
 	if err != nil {
 		return err
 	}
-	var refused error
-	err = raw.Control(func(fd uintptr) { refused = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, option, value) })
-	return errors.Join(err, refused)
+	return setRawTCP(raw, option, value)
 }
 
 // serveLink holds a connection that a peer keeps. The newest one of a peer counts: an older one is

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -35,10 +34,6 @@ const (
 	// handshakeTimeout is what an honest client on a bad line needs at most; a
 	// slow one is cut off after it.
 	handshakeTimeout = 5 * time.Second
-	// maxHandshakes at a time: each costs a goroutine and about 20 kB.
-	maxHandshakes = 256
-	// maxHandshakesFrom one address: one client cannot take all places.
-	maxHandshakesFrom = 32
 	// strangersBytes is the room of the lobby: HTTP/2 lets a client send 1 MiB before its first request is looked at.
 	strangersBytes = 8 << 20
 	// recheckInterval is how often open connections are checked against removals.
@@ -70,18 +65,17 @@ type PortConfig struct {
 // everything else (h2, http/1.1, none) goes to the API, where a client
 // certificate is optional and is checked by whoever serves.
 type Port struct {
-	cfg       PortConfig
-	ln        net.Listener
-	tls       *tls.Config
-	listeners map[string]*demuxListener // by ALPN; "" is the API
-	undialled sync.Map                  // names of peers to which a direct dial has lately failed or been slow
-	clones    atomic.Pointer[clones]    // nil without gossip
+	cfg        PortConfig
+	ln         net.Listener
+	lobby      *lobby.Lobby
+	handshakes *handshakes
+	tls        *tls.Config
+	listeners  map[string]*demuxListener // by ALPN; "" is the API
+	undialled  sync.Map                  // names of peers to which a direct dial has lately failed or been slow
+	clones     atomic.Pointer[clones]    // nil without gossip
 
 	mu      sync.Mutex
-	pending map[netip.Addr]int     // handshakes by address
-	inHand  int                    // handshakes in all
 	conns   map[*peerConn]struct{} // open connections of peers
-	raw     map[net.Conn]struct{}  // connections in the handshake
 	links   map[string]*reverse.Caller
 	sights  map[string]sight  // of peers that asked whether they can be dialled
 	reaches chan struct{}     // places for questions whether a peer can be dialled
@@ -96,7 +90,7 @@ func Listen(cfg PortConfig) (*Port, error) {
 	if cfg.Listen == "" {
 		cfg.Listen = fmt.Sprintf(":%d", DefaultPort)
 	}
-	ln, err := net.Listen("tcp", cfg.Listen)
+	ln, err := listenTCP(cfg.Listen)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("port %s is in use by another program (perhaps Rookery runs already, or another Kubernetes): "+
 			"stop it (see `ss -tlnp`), or choose another port: %w", cfg.Listen, err)
@@ -104,12 +98,13 @@ func Listen(cfg PortConfig) (*Port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", cfg.Listen, err)
 	}
-	room := strangersBytes
+	room, queued := strangersBytes, maxQueued
 	if cfg.Identity.Witness() {
-		room /= 8 // it has little memory, and no API
+		room, queued = room/8, queued/8 // it has little memory, and no API
 	}
-	p := &Port{cfg: cfg, ln: lobby.New(room).Listener(ln), listeners: make(map[string]*demuxListener), pending: make(map[netip.Addr]int),
-		conns: make(map[*peerConn]struct{}), raw: make(map[net.Conn]struct{}), links: make(map[string]*reverse.Caller), sights: make(map[string]sight),
+	p := &Port{cfg: cfg, ln: ln, lobby: lobby.New(room), handshakes: newHandshakes(queued),
+		listeners: make(map[string]*demuxListener), conns: make(map[*peerConn]struct{}),
+		links: make(map[string]*reverse.Caller), sights: make(map[string]sight),
 		reaches: make(chan struct{}, maxReaches), relays: make(map[string]string)}
 	for _, proto := range []string{ProtocolRaft, ProtocolStore, ""} {
 		p.listeners[proto] = newDemuxListener(ln.Addr())
@@ -244,53 +239,23 @@ func (p *Port) accept(ctx context.Context) error {
 			}
 			continue
 		}
-		p.take(ctx, conn)
+		p.handshakes.add(conn, func(done func()) {
+			if guest := p.lobby.Enter(conn); guest != nil { // only now: a queue would fill the lobby
+				p.serve(ctx, guest, done)
+			} else {
+				done()
+			}
+		})
 	}
 }
 
-// take serves a connection unless there are too many. It does not block.
+// take serves a connection that came over a kept one, in its turn. It does not block.
 func (p *Port) take(ctx context.Context, conn net.Conn) {
-	from, ok := p.admit(conn)
-	if !ok {
-		p.cfg.Log.Debug("connection refused: too many handshakes", "from", conn.RemoteAddr())
-		conn.Close()
-		return
-	}
-	go func() {
-		defer p.wg.Done()
-		p.serve(ctx, conn, from)
-	}()
+	p.handshakes.add(conn, func(done func()) { p.serve(ctx, conn, done) })
 }
 
-// admit takes a place for a handshake, and one among the goroutines that Run waits for.
-func (p *Port) admit(conn net.Conn) (netip.Addr, bool) {
-	var from netip.Addr
-	if a, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
-		from = lobby.Sender(a.AddrPort().Addr())
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed || p.inHand >= maxHandshakes || p.pending[from] >= maxHandshakesFrom {
-		return from, false
-	}
-	p.wg.Add(1)
-	p.inHand++
-	p.pending[from]++
-	p.raw[conn] = struct{}{}
-	return from, true
-}
-
-func (p *Port) release(conn net.Conn, from netip.Addr) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.raw, conn)
-	p.inHand--
-	if p.pending[from]--; p.pending[from] == 0 {
-		delete(p.pending, from)
-	}
-}
-
-func (p *Port) serve(ctx context.Context, conn net.Conn, from netip.Addr) {
+// serve calls done after the handshake, and hands the connection to its protocol.
+func (p *Port) serve(ctx context.Context, conn net.Conn, done func()) {
 	tc := tls.Server(conn, p.tls)
 	err := conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	if err == nil {
@@ -302,7 +267,7 @@ func (p *Port) serve(ctx context.Context, conn net.Conn, from netip.Addr) {
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
 	}
-	p.release(conn, from)
+	done()
 	if err != nil {
 		p.cfg.Log.Debug("handshake failed", "from", conn.RemoteAddr(), "err", err)
 		conn.Close()

@@ -95,21 +95,19 @@ func (p *Port) shutdown() {
 	}
 	p.mu.Lock()
 	p.closed = true
-	for c := range p.raw {
-		c.Close()
-	}
 	p.mu.Unlock()
 	for _, c := range p.openConns() {
 		c.drop()
 	}
+	p.handshakes.close()
 }
 
 // deliverTimeout is how long a connection waits for whoever serves its
 // protocol to accept it. Nobody does while the daemon starts.
 const deliverTimeout = 10 * time.Second
 
-// maxUndelivered bounds the connections that wait for a protocol's server.
-const maxUndelivered = 128
+// maxUndelivered bounds the connections that wait for a protocol's server: as many as the lobby holds.
+const maxUndelivered = 512
 
 // demuxListener is the net.Listener of one protocol.
 type demuxListener struct {

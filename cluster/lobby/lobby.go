@@ -53,8 +53,8 @@ type guest struct {
 	peeked []byte // for the next Read
 }
 
-// enter returns the connection to use in the place of conn; nil: conn is refused, and closed.
-func (l *Lobby) enter(conn net.Conn) net.Conn {
+// Enter returns the connection to use in the place of conn; nil: conn is refused, and closed.
+func (l *Lobby) Enter(conn net.Conn) net.Conn {
 	g := &guest{Conn: conn, lobby: l}
 	if a, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 		g.from = Sender(a.AddrPort().Addr())
@@ -90,7 +90,7 @@ func (l listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if conn = l.lobby.enter(conn); conn != nil {
+		if conn = l.lobby.Enter(conn); conn != nil {
 			return conn, nil
 		}
 	}

@@ -35,15 +35,15 @@ func TestAFloodEndsItsOwnConnections(t *testing.T) { synctest.Test(t, flood) }
 func flood(t *testing.T) {
 	const room = 10 * seat
 	l := New(room)
-	honest, friend := l.enter(&endless{from: "10.0.0.1"}), l.enter(&endless{from: "fd00::1"})
+	honest, friend := l.Enter(&endless{from: "10.0.0.1"}), l.Enter(&endless{from: "fd00::1"})
 	Admit(friend, func() bool { return true })
 
 	var flood []net.Conn
 	for i := range 100 {
 		time.Sleep(barTime)
-		flood = append(flood, l.enter(&endless{from: fmt.Sprint("fd00::", i)}))
+		flood = append(flood, l.Enter(&endless{from: fmt.Sprint("fd00::", i)}))
 	}
-	if l.enter(&endless{from: "fd00::ffff"}) != nil {
+	if l.Enter(&endless{from: "fd00::ffff"}) != nil {
 		t.Error("it gets in again at once")
 	}
 	for i, conn := range flood {

@@ -24,7 +24,7 @@ func TestPace(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := New(room)
 				send := func(from string) int64 {
-					conn := l.enter(&endless{from: from})
+					conn := l.Enter(&endless{from: from})
 					if conn == nil {
 						return 0
 					}
