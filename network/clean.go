@@ -21,7 +21,10 @@ import (
 // allocations in its Dir. Pods that still run lose their network. It must not be called
 // while Run runs. Idempotent. Forwarding is left on: others may rely on it by now.
 func Clean(ctx context.Context, dir string, log *slog.Logger) error {
-	errs := []error{clienttunnel.Remove()}
+	errs := []error{
+		clienttunnel.Remove(), ReleasePorts(ctx),
+		preferMainTable(netlink.FAMILY_V4, nil), preferMainTable(netlink.FAMILY_V6, nil),
+	}
 	links, err := overlay.Dump(netlink.LinkList)
 	if err != nil {
 		errs = append(errs, fmt.Errorf("list devices: %w", err))

@@ -40,7 +40,8 @@ func countingRules(s nft.State, f Family) {
 func (p *Prober) Firewalled(ctx context.Context) (what, cure string) {
 	if f := p.net.cfg.Families[0]; p.unanswered.Load() > dnsLost {
 		return fmt.Sprintf("pods get no answer from the cluster's DNS at %s", f.DNS),
-			fmt.Sprintf("have the firewall's input chain accept packets from %s: `nft list ruleset` shows it", f.ClusterCIDR.Masked())
+			fmt.Sprintf("have the firewall's input chain accept packets from %s, and its output chain (a VPN's kill switch) "+
+				"those to it: `nft list ruleset` shows them", f.ClusterCIDR.Masked())
 	}
 	if p.net.cfg.ManualFirewall {
 		return "", ""

@@ -28,11 +28,14 @@ const (
 	dnsEvery, dnsLost = 4, 4
 	// reportRounds is how long a peer's report holds. It is repeated in each round, over a link that may be lossy.
 	reportRounds = 6
+	// smallOnly small probes without a large one are no chance, and outlast a measurement of the path.
+	smallOnly = 30
 )
 
 // The first byte of a datagram.
 const (
 	kindProbe  = 'p' // its number follows, and padding
+	kindSmall  = 's' // nothing follows: it goes with the large probes to a peer that is not reached
 	kindReport = 'u' // the names of the peers that the sender does not reach follow, with spaces between them
 )
 
@@ -46,6 +49,7 @@ type Prober struct {
 
 	verdict    atomic.Pointer[verdict]
 	cause      atomic.Pointer[cause]
+	overlaps   atomic.Pointer[string]
 	losing     chan struct{} // wakes the upkeep
 	unanswered atomic.Int32  // questions to the DNS since its last answer
 
@@ -57,6 +61,7 @@ type Prober struct {
 // verdict is the outcome of a round.
 type verdict struct {
 	unreached []string
+	narrow    []string // those of unreached from which small probes return, and no large ones
 	detours   map[string]string
 	losing    bool // the last probe to this peer itself is lost
 	broken    bool // too many are
@@ -69,6 +74,7 @@ type target struct {
 	machine   netip.Addr // zero if the MTU of the path is not measured from here
 	unreached []string   // by its last report
 	reported  int        // in this round
+	small     int        // how many small probes have returned since the last large one
 }
 
 // NewProber returns the prober of the peer self. changed is called when Unreached or Fault have another answer, and
@@ -86,6 +92,9 @@ func (p *Prober) Unreached() []string { return p.verdict.Load().unreached }
 
 // Reaches tells whether a peer is not among Unreached.
 func (p *Prober) Reaches(peer string) bool { return !slices.Contains(p.Unreached(), peer) }
+
+// LosesLarge tells whether a peer is among Unreached because its link drops large packets.
+func (p *Prober) LosesLarge(peer string) bool { return slices.Contains(p.verdict.Load().narrow, peer) }
 
 // Fault says why this peer does not forward its pods' packets; nil while it does.
 func (p *Prober) Fault() error {
@@ -159,6 +168,9 @@ func (p *Prober) receive(round int, from netip.Addr, data []byte) {
 	case t == nil || len(data) == 0:
 	case data[0] == kindProbe && len(data) >= 9:
 		t.Answer(binary.BigEndian.Uint64(data[1:]))
+		t.small = 0
+	case data[0] == kindSmall:
+		t.small++
 	case data[0] == kindReport:
 		t.unreached, t.reported = strings.Fields(string(data[1:])), round
 	}
@@ -174,6 +186,9 @@ func (p *Prober) judge(round int) time.Duration {
 			v.losing, v.broken = t.Lost(1) > 0, unreached
 		} else if others = append(others, t.name); unreached {
 			v.unreached = append(v.unreached, t.name)
+			if t.small >= smallOnly {
+				v.narrow = append(v.narrow, t.name)
+			}
 		}
 		if t.Lost(3) == 3 { // the path may carry less than it did
 			p.net.paths.learn(t.machine)
@@ -224,6 +239,9 @@ func (p *Prober) send(round int, pod *probePod) (err error) {
 				data = append(data, make([]byte, pod.room(int(p.net.mtu.Load()))-len(data))...)
 			}
 			err = errors.Join(err, pod.send(at, firstMirrorPort+round%mirrorPorts, data))
+		}
+		if t.machine.IsValid() && !p.Reaches(t.name) {
+			err = errors.Join(err, pod.send(at, firstMirrorPort+round%mirrorPorts, []byte{kindSmall}))
 		}
 		if t.name != p.self && round < p.reportUntil {
 			err = errors.Join(err, pod.send(at, probePort, append([]byte{kindReport}, unreached...)))

@@ -72,7 +72,7 @@ func TestProbesFindABlackHoleForLargePackets(t *testing.T) {
 			h[0].pod("a").reaches(t, h[1].pod("b"))
 			drop := "table inet other { chain c { type filter hook input priority 0; iifname eth0 %s meta length gt 1400 drop; }; }"
 			h[0].run("nft", fmt.Sprintf(drop, "udp dport 51820")) // which the measurement of the path does not see
-			h[0].finds(t, "[h2] <nil>")
+			h[0].finds(t, "[h2] <nil>MTU")
 			h[0].run("nft", fmt.Sprintf(drop, ""))
 			h[0].finds(t, "[] <nil>")
 			h[1].finds(t, "[] <nil>")

@@ -177,6 +177,9 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 		return "", nil
 	case "probed":
 		firewalled, _ := h.prober.Firewalled(context.Background())
+		if slices.ContainsFunc(h.prober.Unreached(), h.prober.LosesLarge) {
+			firewalled += "MTU"
+		}
 		return fmt.Sprint(h.prober.Unreached(), h.prober.Fault(), firewalled), nil
 	case "masqueraded":
 		var names []string

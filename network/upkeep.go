@@ -25,7 +25,7 @@ func (p *Prober) upkeep(ctx context.Context, pod *probePod) {
 	var closed error   // why one could not be opened
 	for {
 		v := p.verdict.Load()
-		err := errors.Join(n.repairLocal(pod), n.repairOverlay(v.detours))
+		err := errors.Join(n.repairLocal(pod), n.repairOverlay(v.detours), p.followForeignRoutes())
 		if read.IsZero() || v.losing && time.Since(read) > upkeepEvery {
 			read, closed = time.Now(), n.openFirewalls(ctx)
 			p.cause.Store(likelyCause(ctx, pod.family.ClusterCIDR, err))
@@ -45,6 +45,21 @@ func (p *Prober) upkeep(ctx context.Context, pod *probePod) {
 		case <-time.After(upkeepEvery):
 		}
 	}
+}
+
+// followForeignRoutes puts the cluster's networks before other programs' routing rules, and notes their routes into them.
+func (p *Prober) followForeignRoutes() error {
+	var errs []error
+	var networks []netip.Prefix
+	for _, f := range p.net.cfg.Families {
+		errs = append(errs, preferMainTable(netlinkFamily(f.PodCIDR), f.networks()))
+		networks = append(networks, f.networks()...)
+	}
+	found, err := overlaps(networks, false)
+	if err == nil {
+		p.overlaps.Store(&found)
+	}
+	return errors.Join(append(errs, err)...)
 }
 
 // repairLocal restores the sysctls, the anchor and the ways to this peer's pods. A device that was down or gone has

@@ -16,8 +16,8 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/check"
 )
 
-// networkFeatures is [network.Check], and whether a firewall lets clients in. What is wrong with the configuration
-// has been said by then.
+// networkFeatures is [network.Check], whether a firewall lets clients in, and whether routes overlap. What is wrong with
+// the configuration has been said by then.
 func (c *config) networkFeatures(ctx context.Context, pods []netip.Prefix, made identity.Settings) []network.Feature {
 	ports := c.ports(made)
 	if first, count, err := c.nodePorts(); err == nil {
@@ -32,7 +32,7 @@ func (c *config) networkFeatures(ctx context.Context, pods []netip.Prefix, made 
 	for _, p := range pods {
 		all = append(all, network.CheckPorts(ctx, p, clients...))
 	}
-	return all
+	return append(all, network.CheckRoutes(made.Networks()))
 }
 
 // probed is what the probes of this machine's peer see on the pod network; nothing if no peer runs.

@@ -117,6 +117,10 @@ func TooSmall(settings identity.Settings, path network.Path) string {
 				"its larger packets get lost", path.Peer, path.To, path.MTU, path.Room, overlay.MinIPv6)
 		}
 	}
+	if path.MTU > 0 && path.MTU < overlay.MinIPv6 {
+		return fmt.Sprintf("the path to %s (%s) has an MTU of %d bytes, and peers send each other up to %d: "+
+			"their connections hang unless a router reports the limit", path.Peer, path.To, path.MTU, overlay.MinIPv6)
+	}
 	return ""
 }
 

@@ -21,7 +21,8 @@ type routes map[string]netlink.Route
 
 func key(r netlink.Route) string { return fmt.Sprint(r.Dst, " in table ", r.Table) }
 
-func ours(table int) bool { return table == EntryMark || table&^indexMask == returnMark }
+// OwnsTable tells whether a routing table is one of the tunnel's.
+func OwnsTable(table int) bool { return table == EntryMark || table&^indexMask == returnMark }
 
 func familyOf(p netip.Prefix) int { return nl.GetIPFamily(p.Addr().AsSlice()) }
 
@@ -39,7 +40,7 @@ func listRoutes(family int) (routes, map[string]int, error) {
 	}
 	have, mtus := routes{}, map[string]int{}
 	for _, r := range all {
-		if ours(r.Table) {
+		if OwnsTable(r.Table) {
 			have[key(r)] = r
 		} else if r.Protocol == overlay.PeerRoutes {
 			mtus[r.Dst.String()] = r.MTU
@@ -128,7 +129,7 @@ func setRules(family int, marks []int) error {
 	}
 	priority := math.MaxInt16
 	for _, r := range all {
-		if !ours(r.Table) && r.Priority > 1 {
+		if !OwnsTable(r.Table) && r.Priority > 1 {
 			priority = min(priority, r.Priority-1)
 		}
 	}
@@ -144,7 +145,7 @@ func setRules(family int, marks []int) error {
 		}
 	}
 	for _, r := range all {
-		if ours(r.Table) && (r.Priority != priority || !slices.Contains(marks, r.Table)) {
+		if OwnsTable(r.Table) && (r.Priority != priority || !slices.Contains(marks, r.Table)) {
 			if err := netlink.RuleDel(&r); err != nil {
 				return fmt.Errorf("remove routing rule: %w", err)
 			}

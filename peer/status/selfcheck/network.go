@@ -116,6 +116,12 @@ func (c *Checker) paths(ctx context.Context) (all []admin.Problem) {
 		if why := netcheck.TooSmall(c.cfg.Settings, path); why != "" {
 			all = append(all, c.problem("mtu/"+path.Peer, admin.Warning, why,
 				"raise the MTU on that path (a tunnel, a VPN, a router's uplink), then run `rookery net check`"))
+		} else if c.cfg.Prober != nil && c.cfg.Prober.LosesLarge(path.Peer) {
+			all = append(all, c.problem("mtu/"+path.Peer, admin.Warning,
+				fmt.Sprintf("the path to %s has an MTU below %d: only small probes pass, "+
+					"and echo requests do not find the limit", path.Peer, cmp.Or(path.MTU, path.Most)),
+				"allow ICMP echo between the two machines, and run `rookery net check`; "+
+					"or give their network devices the path's MTU, and restart rookery and the pods there"))
 		}
 	}
 	return all
@@ -131,6 +137,17 @@ func (c *Checker) forwarding(ctx context.Context) []admin.Problem {
 	}
 	if what, cure := c.cfg.Prober.Firewalled(ctx); what != "" {
 		return []admin.Problem{c.problem("forwarding", admin.Critical, what, cure)}
+	}
+	return nil
+}
+
+// overlaps are other programs' routes into the cluster's networks.
+func (c *Checker) overlaps() []admin.Problem {
+	if c.cfg.Prober == nil {
+		return nil
+	}
+	if what, cure := c.cfg.Prober.Overlaps(); what != "" {
+		return []admin.Problem{c.problem("overlap", admin.Warning, what, cure)}
 	}
 	return nil
 }

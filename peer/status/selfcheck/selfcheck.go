@@ -100,7 +100,7 @@ func New(cfg Config) *Checker { return &Checker{cfg: cfg} }
 func (c *Checker) Problems(ctx context.Context, thorough bool) []admin.Problem {
 	all := slices.Concat(c.loops(), c.ports(), c.published(), c.signIns(), c.disks(), c.unenforced(), c.trial(), c.paths(ctx),
 		c.conflicts(), c.forwarding(ctx), c.firewall(ctx, thorough), c.strays(), c.clones(), c.keys(), c.backups(),
-		c.masqueraded())
+		c.masqueraded(), c.overlaps())
 	for _, more := range c.cfg.More {
 		all = append(all, more()...)
 	}
