@@ -61,6 +61,12 @@ type Config struct {
 	// its kinds. nil: there are no Gateways.
 	AwaitGateway func(ctx context.Context) error
 	Objects      func() (dynamic.Interface, error)
+	// HasGateways tells whether AwaitGateway would return at once. The ports then open when they are read. nil: it would not.
+	HasGateways func() bool
+	// HoldPorts is called before a proxy that ends closes its ports, to have their clients wait for the next one. That
+	// one calls ReleasePorts when it has opened its own. Both nil: clients are refused in between.
+	HoldPorts    func(ctx context.Context, ports []uint16) error
+	ReleasePorts func(ctx context.Context) error
 	// BalancerClass is the load balancer's that gives each Gateway an address of its own; "": they all have the peers'.
 	BalancerClass string
 	// Hidden says that a node cannot be dialled from outside (NAT, a firewall). nil means that all can.

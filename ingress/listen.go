@@ -17,15 +17,20 @@ import (
 const (
 	// rebindEvery is how often a taken port is tried again.
 	rebindEvery = 5 * time.Second
-	// drain is how long requests under way, and upgraded connections, may take when the ports are closed.
+	// drain is how long requests under way may take when the ports are closed.
 	drain = 10 * time.Second
+	// drainUpgraded is what WebSockets get after that. They seldom end by themselves, and new clients wait meanwhile.
+	drainUpgraded = time.Second
 	// maxClients bounds the connections of a port; more wait.
 	maxClients = 8192
 )
 
+// errUnwanted closes a port at once, since its number may be opened again with or without TLS.
+var errUnwanted = errors.New("the port is not wanted any more")
+
 // openPorts are those that are open, or shall be. The zero value is none. It is for one goroutine.
 type openPorts struct {
-	end     map[portKey]func()
+	end     map[portKey]context.CancelCauseFunc
 	running sync.WaitGroup
 }
 
@@ -35,11 +40,11 @@ type portKey struct {
 	tls  bool
 }
 
-// set opens and closes ports, so that these are open until ctx ends.
+// set opens and closes ports, so that these are open. They outlast ctx, until close.
 func (o *openPorts) set(ctx context.Context, want map[portKey]*openPort) {
 	for key, end := range o.end {
 		if want[key] == nil {
-			end()
+			end(errUnwanted)
 			delete(o.end, key)
 		}
 	}
@@ -48,20 +53,20 @@ func (o *openPorts) set(ctx context.Context, want map[portKey]*openPort) {
 			continue
 		}
 		if o.end == nil {
-			o.end = map[portKey]func(){}
+			o.end = map[portKey]context.CancelCauseFunc{}
 		}
-		ctx, end := context.WithCancel(ctx)
+		ctx, end := context.WithCancelCause(context.WithoutCancel(ctx))
 		o.end[key] = end
 		o.running.Go(func() { d.serve(ctx) })
 	}
 }
 
-// wait waits until all are closed, which their context does.
-func (o *openPorts) wait() {
-	o.running.Wait()
+// close closes all, and waits until they have drained.
+func (o *openPorts) close() {
 	for _, end := range o.end {
-		end()
+		end(nil)
 	}
+	o.running.Wait()
 	o.end = nil
 }
 
@@ -81,14 +86,14 @@ type openPort struct {
 func (d *openPort) serve(ctx context.Context) {
 	defer d.faults.set(d, nil)
 	for logged := ""; ctx.Err() == nil; {
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", ":"+strconv.Itoa(int(d.port)))
+		l, err := listen(ctx, d.port)
 		if err == nil {
 			logged = ""
 			d.faults.set(d, nil)
 			d.opened(d.port, true)
 			err = d.accept(ctx, limit(l, maxClients))
-			d.opened(d.port, false)
 		}
+		d.opened(d.port, false)
 		if ctx.Err() != nil {
 			return
 		}
@@ -102,6 +107,12 @@ func (d *openPort) serve(ctx context.Context) {
 		case <-time.After(rebindEvery):
 		}
 	}
+}
+
+func listen(ctx context.Context, port uint16) (net.Listener, error) {
+	var lc net.ListenConfig
+	lc.SetMultipathTCP(false) // which takes no socket filter: see ignoreSYN
+	return lc.Listen(ctx, "tcp", ":"+strconv.Itoa(int(port)))
 }
 
 func (d *openPort) cure(err error) string {
@@ -118,10 +129,11 @@ func (d *openPort) cure(err error) string {
 	return other
 }
 
-func (d *openPort) accept(ctx context.Context, l net.Listener) error {
+func (d *openPort) accept(ctx context.Context, port *limited) error {
+	var fresh newcomers
 	srv := &http.Server{
 		Handler: d.handler, TLSConfig: d.tls, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
-		ErrorLog: slog.NewLogLogger(d.logger.Handler(), slog.LevelDebug),
+		ErrorLog: slog.NewLogLogger(d.logger.Handler(), slog.LevelDebug), ConnState: fresh.note,
 	}
 	srv.Protocols = new(http.Protocols)
 	srv.Protocols.SetHTTP1(true)
@@ -129,7 +141,7 @@ func (d *openPort) accept(ctx context.Context, l net.Listener) error {
 	srv.Protocols.SetUnencryptedHTTP2(true) // gRPC without TLS
 	// The server forgets connections that are upgraded, as WebSockets are.
 	var clients conns
-	l = listener{l, &clients, d.tls != nil}
+	l := listener{port, &clients, d.tls != nil}
 	ended := make(chan error, 1)
 	go func() {
 		if d.tls != nil {
@@ -144,6 +156,11 @@ func (d *openPort) accept(ctx context.Context, l net.Listener) error {
 		return err
 	case <-ctx.Done():
 	}
+	if !errors.Is(context.Cause(ctx), errUnwanted) {
+		if err := fresh.quiesce(port); err != nil {
+			d.logger.Warn("clients that connect just now may be reset", "port", d.port, "err", err)
+		}
+	}
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), drain)
 	defer cancel()
 	err := srv.Shutdown(grace)
@@ -151,6 +168,8 @@ func (d *openPort) accept(ctx context.Context, l net.Listener) error {
 		err = srv.Close()
 	}
 	<-ended
+	grace, cancel = context.WithTimeout(grace, drainUpgraded)
+	defer cancel()
 	clients.end(grace)
 	return err
 }

@@ -47,7 +47,7 @@ type Proxy struct {
 	certs   certificates
 
 	mu        sync.Mutex
-	listening map[uint16]bool
+	listening map[uint16]bool // has each port that was tried
 
 	// The rest belongs to Run.
 	open        context.Context // from the first Ingress to the last
@@ -63,6 +63,7 @@ type Proxy struct {
 	published   map[string]string // annotations of the Node; nil: it has not been read yet
 	logged      map[string]bool   // about certificates
 	warned      bool              // that there is no port
+	released    bool              // the ports that the daemon before has held
 }
 
 // kinds are the objects that are read.
@@ -144,6 +145,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	}
 	defer func() {
 		if p.close != nil {
+			p.hold(ctx)
 			p.close()
 		}
 		if p.unwatch != nil {
@@ -153,6 +155,7 @@ func (p *Proxy) Run(ctx context.Context) error {
 	var following sync.WaitGroup
 	following.Go(func() { p.gateways.run(ctx, p.kick) })
 	defer following.Wait()
+	p.gateways.await(ctx)
 	p.kick()
 	p.loop.Run(ctx)
 	return nil
@@ -189,7 +192,7 @@ func (p *Proxy) sync(ctx context.Context, _ bool) error {
 		open, end := context.WithCancel(ctx)
 		p.handler.Store(newHandler(p.cfg))
 		p.apply(open, all)
-		p.open, p.close = open, func() { end(); p.ports.wait() }
+		p.open, p.close = open, func() { end(); p.ports.close() }
 	case !serves && p.close != nil:
 		p.close()
 		p.close = nil
@@ -202,7 +205,7 @@ func (p *Proxy) sync(ctx context.Context, _ bool) error {
 	if serves {
 		p.ports.set(p.open, p.wanted(len(all) > 0 || p.gateways.any() && p.cfg.BalancerClass == ""))
 	}
-	return p.publish(ctx)
+	return errors.Join(p.release(ctx), p.publish(ctx))
 }
 
 func (p *Proxy) kick() { p.loop.Changed(pace) }
@@ -309,9 +312,12 @@ func (p *Proxy) wanted(shared bool) map[portKey]*openPort {
 
 func (p *Proxy) opened(port uint16, open bool) {
 	p.mu.Lock()
+	was, tried := p.listening[port]
 	p.listening[port] = open
 	p.mu.Unlock()
-	p.kick()
+	if !tried || was != open {
+		p.kick()
+	}
 }
 
 // publish says on this peer's Node which ports are open, for the leader to tell the world.

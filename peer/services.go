@@ -69,6 +69,8 @@ func (p *Peer) composeServices() error {
 	proxy.Reached = p.prober.Reaches
 	proxy.Changed = p.live.Subscribe() // for as long as the daemon runs
 	proxy.Issue, proxy.Issued, proxy.Metrics = p.lanCA.Issue, p.lanCA.Issued, ingress.NewMetrics()
+	proxy.HasGateways = func() bool { return p.api.Used(gw.Resource("gateways")) }
+	proxy.HoldPorts, proxy.ReleasePorts = p.cfg.holdPorts, network.ReleasePorts
 	if p.proxy, err = ingress.New(proxy); err != nil {
 		return err
 	}

@@ -79,7 +79,7 @@ func (c *config) runsAsAsked(pid int) error {
 		return nil
 	}
 	return fmt.Errorf("this machine's peer runs already (process %d), with other settings: %s. A peer reads them only when "+
-		"it starts: run `rookery down` and then this again, or `systemctl restart rookery` if it is a service",
+		"it starts: run `rookery down --for-restart` and then this again, or `systemctl restart rookery` if it is a service",
 		pid, strings.Join(others, "; "))
 }
 

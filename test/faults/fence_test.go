@@ -118,7 +118,15 @@ func restartKillsNone(t *testing.T, host, beats string) {
 	if n := beatingNow(t, beats); n != 3 {
 		t.Errorf("%d pods run while a daemon restarts", n)
 	}
-	if err := errors.Join(err, shared.Start(t.Context(), host, "--lan-zone", "home.arpa")); err != nil {
+	waited := make(chan error, 1) // a client that comes while no daemon runs
+	go func() {
+		conn, err := shared.DialFrom(t.Context(), lab.Client, "tcp", peer.IP+":80")
+		if err == nil {
+			err = conn.Close()
+		}
+		waited <- err
+	}()
+	if err := errors.Join(err, shared.Start(t.Context(), host, "--lan-zone", "home.arpa"), <-waited); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, patience, func() error { _, err := beatsAt(t, host, 3); return err })
