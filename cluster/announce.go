@@ -44,8 +44,7 @@ func (r *Registry) announce(ctx context.Context, self Peer) error {
 		if old.Removing {
 			return nil // until it is gone this peer still votes, and may be needed for that
 		}
-		self.PodCIDR, self.Joined = old.PodCIDR, old.Joined
-		if self == old {
+		if self.inherit(old) == old {
 			return nil
 		}
 	}

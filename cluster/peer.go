@@ -48,6 +48,9 @@ type Peer struct {
 	// then calls [Registry.Forget].
 	Removing bool      `json:"removing,omitempty"`
 	Joined   time.Time `json:"joined"`
+	// Boot changes when the machine boots. It is empty for a witness, and for a version that does not know Power.
+	Boot  string `json:"boot,omitempty"`
+	Power Power  `json:"power,omitempty"`
 }
 
 // APIAddr is where the peer's TLS port was last announced.

@@ -48,7 +48,7 @@ func permit(name, fingerprint string, record *raftstore.KV, txn raftstore.Txn) e
 		return fmt.Errorf("%s is a witness: this is no update of its record", name)
 	}
 	if !next.Witness || next.Name != sender.Name || next.Fingerprint != sender.Fingerprint || next.PodCIDR != sender.PodCIDR ||
-		next.Removing != sender.Removing || !next.Joined.Equal(sender.Joined) {
+		next.Removing != sender.Removing || next.Power != sender.Power || !next.Joined.Equal(sender.Joined) {
 		return fmt.Errorf("%s is a witness: it cannot change its role, its key or its membership", name)
 	}
 	return nil

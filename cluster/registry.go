@@ -125,8 +125,7 @@ func (r *Registry) tryRegister(ctx context.Context, p Peer) (Peer, bool, error) 
 		if old.Removing {
 			return Peer{}, false, fmt.Errorf("%w: %s is being removed right now; type `rookery reset` on it, then join it as a new peer", ErrRemoved, p.Name)
 		}
-		p.PodCIDR, p.Joined = old.PodCIDR, old.Joined
-		if p == old {
+		if p = p.inherit(old); p == old {
 			return p, true, nil
 		}
 		txn = raftstore.Txn{{Key: kv.Key, If: kv.ModRevision}}
@@ -177,11 +176,7 @@ func (r *Registry) Remove(ctx context.Context, name string) error {
 			return nil, fmt.Errorf("%s is the last peer of the cluster and cannot be removed; stop it and type `rookery reset` instead", name)
 		}
 		p.Removing = true
-		value, err := json.Marshal(p)
-		if err != nil {
-			return nil, fmt.Errorf("encode peer record: %w", err)
-		}
-		return raftstore.Txn{{Key: kv.Key, If: kv.ModRevision, Kind: raftstore.Put, Value: value}}, nil
+		return replacement(kv, p)
 	})
 }
 

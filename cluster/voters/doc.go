@@ -1,6 +1,7 @@
 // Package voters keeps Raft's configuration in line with the peer records, on
 // the leader: every recorded peer is a server, one, three or five of them vote, a voter
 // that stays dead is replaced by a healthy replica, and a peer whose record is gone is removed.
+// A peer that is switched off on purpose gives up its vote.
 //
 // The decision is the pure function [Plan]; [Reconciler] gathers what it needs and
 // carries out one change at a time. Records and liveness come through functions in

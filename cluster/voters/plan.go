@@ -33,6 +33,8 @@ type Peer struct {
 	// Full says that its disk is nearly full, or that it has another fault. It may stop voting at any time, so all
 	// others come before it as voters, and it leads only if nobody else can.
 	Full bool
+	// Off says that it is switched off on purpose, or about to be. It stays a server, but neither votes nor counts.
+	Off bool
 }
 
 // Snapshot is all that a decision depends on.
@@ -112,6 +114,9 @@ func Plan(s Snapshot) []Change {
 	if c, ok := v.giveAway(); ok {
 		return []Change{c} // all else is for who leads next
 	}
+	if c, ok := v.stepDown(); ok {
+		return []Change{c}
+	}
 	if c, ok := v.relieve(); ok {
 		return []Change{c}
 	}
@@ -157,19 +162,23 @@ func newView(s Snapshot) *view {
 		s.Timing.Replace = DefaultReplace
 	}
 	v := &view{Snapshot: s, peers: make(map[string]Peer, len(s.Peers)), all: make(map[string]Peer, len(s.Peers))}
+	on := 0
 	for _, p := range s.Peers {
 		v.all[p.Name] = p
 		if !p.Leaving {
 			v.peers[p.Name] = p
 		}
+		if !p.Leaving && !p.Off {
+			on++
+		}
 	}
-	v.want = Wanted(len(v.peers))
+	v.want = Wanted(on)
 	for _, srv := range s.Servers {
 		p, recorded := v.peers[srv.Name]
 		switch {
 		case srv.Voter:
 			v.voters = append(v.voters, srv.Name)
-		case recorded && p.Alive && p.CaughtUp && s.Now.Sub(p.Since) >= s.Timing.Promote:
+		case recorded && !p.Off && p.Alive && p.CaughtUp && s.Now.Sub(p.Since) >= s.Timing.Promote:
 			v.ready = append(v.ready, srv.Name)
 		}
 	}
@@ -195,11 +204,11 @@ func compareBool(a, b bool) int {
 
 // rank orders voters by how much we want to keep them.
 func (v *view) rank(name string) int {
-	_, recorded := v.peers[name]
-	switch {
-	case !recorded && !v.healthy(name):
+	p, recorded := v.peers[name]
+	switch stays := recorded && !p.Off; {
+	case !stays && !v.healthy(name):
 		return 5 // before the healthy ones, which the quorum may need until then
-	case !recorded:
+	case !stays:
 		return 4
 	case name == v.Self:
 		return 0
@@ -274,11 +283,15 @@ func (v *view) voterChange() (Change, bool) {
 	if c, ok := v.promotion(keep); ok {
 		return c, true
 	}
+	if c, ok := v.release(); ok {
+		return c, true
+	}
 	if len(v.voters) == 0 {
 		return Change{}, false
 	}
 	worst := v.voters[len(v.voters)-1]
 	switch r := v.rank(worst); {
+	case v.peers[worst].Off: // the quorum still needs it
 	case r >= 4 && worst == v.Self:
 		return v.transfer()
 	case r >= 4 && v.safeWithout(worst):
@@ -351,7 +364,7 @@ func (v *view) relieve() (Change, bool) {
 	to := ""
 	for _, name := range v.voters {
 		p, recorded := v.peers[name]
-		if recorded && name != v.Self && v.sound(name) && !p.Witness && p.CaughtUp && (to == "" || v.peers[to].Hidden && !p.Hidden) {
+		if recorded && name != v.Self && v.sound(name) && !p.Off && !p.Witness && p.CaughtUp && (to == "" || v.peers[to].Hidden && !p.Hidden) {
 			to = name
 		}
 	}
@@ -371,7 +384,7 @@ func (v *view) handOver() (Change, bool) {
 		return Change{}, false
 	}
 	for _, name := range v.voters {
-		if p, recorded := v.peers[name]; recorded && p.Alive && !p.Hidden && !p.Witness && !p.Full && p.CaughtUp && name != v.Self {
+		if p, recorded := v.peers[name]; recorded && p.Alive && !p.Off && !p.Hidden && !p.Witness && !p.Full && p.CaughtUp && name != v.Self {
 			return Change{Transfer, name, "this peer, the leader, and " + v.Peers[unmet].Name + " cannot dial each other"}, true
 		}
 	}

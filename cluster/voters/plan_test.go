@@ -36,6 +36,8 @@ func parse(t *testing.T, text string) Snapshot {
 				unrecorded = true
 			case "leaving":
 				p.Leaving = true
+			case "off":
+				p.Off = true
 			case "hidden":
 				p.Hidden = true
 			case "unmet":
@@ -162,6 +164,7 @@ func genSnapshot(t *rapid.T) Snapshot {
 		if i == 0 || rapid.IntRange(0, 9).Draw(t, "record "+name) > 0 {
 			s.Peers = append(s.Peers, Peer{Name: name,
 				Leaving:  rapid.IntRange(0, 9).Draw(t, "leaving "+name) == 0,
+				Off:      rapid.IntRange(0, 4).Draw(t, "off "+name) == 4,
 				Alive:    i == 0 || rapid.Bool().Draw(t, "alive "+name),
 				CaughtUp: rapid.Bool().Draw(t, "caught up "+name),
 				Hidden:   rapid.Bool().Draw(t, "hidden "+name),
@@ -248,7 +251,8 @@ func TestPlanIsSafeAndEnds(t *testing.T) {
 				if healthy >= needed && healthy2 < needed2 {
 					t.Fatalf("%v takes the quorum: %d of %d before, %d of %d after", c, healthy, voters, healthy2, voters2)
 				}
-				if c.Kind != Remove && outlasts(s) && !outlasts(next) {
+				off := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Name == c.Name && p.Off })
+				if c.Kind != Remove && !off && outlasts(s) && !outlasts(next) {
 					t.Fatalf("%v lets full disks stop the others: %+v", c, s)
 				}
 				if s.Stuck && c.Kind != Transfer {
@@ -280,6 +284,7 @@ func TestPlanConverges(t *testing.T) {
 		s := genSnapshot(t)
 		for i := range s.Peers {
 			s.Peers[i].Alive, s.Peers[i].CaughtUp, s.Peers[i].Since, s.Peers[i].Full = true, true, now().Add(-time.Hour), false
+			s.Peers[i].Off = false
 		}
 		s.Stuck = false
 		if recorded(s) == 0 {

@@ -36,6 +36,7 @@ type Record struct {
 	Name    string
 	Leaving bool // it is to be removed
 	Witness bool // as in [Peer]
+	Off     bool // as in [Peer]
 }
 
 // Config is what a [Reconciler] needs.
@@ -155,7 +156,7 @@ func (r *Reconciler) snapshot(now time.Time) (Snapshot, uint64, error) {
 	for _, rec := range records {
 		name, m := rec.Name, members[rec.Name]
 		p := Peer{Name: name, Leaving: rec.Leaving, Alive: m.Alive || name == r.cfg.Self, Since: m.Since, Hidden: m.Hidden, Unmet: m.Unmet, Full: m.Full, Witness: rec.Witness,
-			CaughtUp: name == r.cfg.Self || (m.Index > 0 && m.Index+caughtUp >= last)}
+			Off: rec.Off, CaughtUp: name == r.cfg.Self || (m.Index > 0 && m.Index+caughtUp >= last)}
 		// What was before this term was perhaps not seen from here: a leader that
 		// has just come back must not take the others for long dead.
 		if !p.Alive && p.Since.Before(r.begun) {
