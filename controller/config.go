@@ -44,6 +44,8 @@ type Member struct {
 	Recovering bool
 	// Restarting: it is not Alive only because its daemon restarts, as it has announced. Its pods run on.
 	Restarting bool
+	// Off says that it is switched off on purpose, so its copies of volumes are not waited for.
+	Off bool
 }
 
 // Members is who belongs to the cluster and who of them lives.

@@ -52,7 +52,7 @@ func VolumePeers(nodes []*corev1.Node, members map[string]Member, settled bool, 
 		for _, c := range n.Status.Conditions {
 			if c.Type == corev1.NodeReady {
 				peer.Ready = peer.Alive && c.Status == corev1.ConditionTrue
-				peer.Absent = c.Status != corev1.ConditionTrue && now.Sub(c.LastTransitionTime.Time) >= absent
+				peer.Absent = c.Status != corev1.ConditionTrue && (m.Off || now.Sub(c.LastTransitionTime.Time) >= absent)
 			}
 		}
 		peers[n.Name] = peer

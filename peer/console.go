@@ -6,6 +6,7 @@ import (
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/peer/internal/switchoff"
 	"github.com/rundigitalplatform/rookery/peer/internal/users"
 	"github.com/rundigitalplatform/rookery/peer/maintenance"
 	"github.com/rundigitalplatform/rookery/peer/namespaced"
@@ -14,7 +15,7 @@ import (
 )
 
 // consoleRoutes answers the routes that the console needs beside the Kubernetes API, and leaves the rest to own.
-func consoleRoutes(p *Peer, own *admin.Server) http.Handler {
+func consoleRoutes(p *Peer, own *admin.Server, off switchoff.Site) http.Handler {
 	mux, as := http.NewServeMux(), caller.New(p.api)
 	mux.Handle("/", own.Handler())
 
@@ -35,6 +36,7 @@ func consoleRoutes(p *Peer, own *admin.Server) http.Handler {
 
 	// Machines, Sources and alerts.
 	maintenance.New(as, own.Volumes.List, leaderWithout(p, node.DrainsFeature)).Register(mux)
+	off.Register(mux)
 	sourceverbs.Register(mux, as)
 
 	users.Register(mux, as, p.api, p.roster.Consoles)

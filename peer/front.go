@@ -53,6 +53,10 @@ func (p *Peer) serve(ctx context.Context) error {
 		Self: p.id.Name(), Remote: p.remote.Endpoint, Images: p.agent, OpenLayer: p.cfg.Engine.OpenLayer,
 		Program: p.cfg.Program, Keys: trust.New(client).Keys, Log: own.Log,
 	}).Handler()
+	off, err := newSwitchOff(p)
+	if err != nil {
+		return err
+	}
 	to := front.Routes{
 		Guard: access.Config{
 			Peer: func(r *http.Request) (string, error) { return p.remote.Verify(r.TLS) },
@@ -66,7 +70,7 @@ func (p *Peer) serve(ctx context.Context) error {
 		API: p.api.Handler(), Console: p.lanCA.Offer(console.Handler()), Agent: p.agent.Handler(),
 		Copies: p.volumes.Copier.Handler(), Images: p.images.Handler(p.agent.OfferImage),
 		Keys: p.secretsKeys, Authorities: p.authorities, Lease: p.leases, Sources: p.sources,
-		Admin: consoleRoutes(p, own),
+		Admin: consoleRoutes(p, own, off),
 	}
 	return p.server.Serve(ctx, p.port.API(), to.Handler())
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/ingress/lanca"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
+	"github.com/rundigitalplatform/rookery/peer/internal/switchoff"
 	"github.com/rundigitalplatform/rookery/peer/remote"
 	"github.com/rundigitalplatform/rookery/peer/roster"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -29,6 +30,7 @@ type ground struct {
 	contacts *fence.Contacts
 	keys     *keyring.Ring
 	registry *cluster.Registry
+	boot     string // for this peer's record
 
 	members   *cluster.Members
 	gossipKey *gossipkey.Rotator
@@ -72,7 +74,7 @@ func (p *Peer) composeStore() (err error) {
 	if err != nil {
 		return err
 	}
-	p.registry = cluster.NewRegistry(p.store, p.id.Settings())
+	p.registry, p.boot = cluster.NewRegistry(p.store, p.id.Settings()), switchoff.Boot()
 	p.keys, err = openKeys(p.cfg.SecretsKeys, p.store, p.log)
 	return err
 }
@@ -135,6 +137,6 @@ func (p *Peer) record() cluster.Peer {
 		Name: at.Name, Address: at.Address, OtherAddress: at.OtherAddress,
 		Port: p.cfg.Ports.API, GossipPort: p.cfg.Ports.Gossip, Version: p.cfg.Version, Forms: cluster.Forms,
 		WireGuardKey: p.id.WireGuardKey().PublicKey().String(), Fingerprint: p.id.Fingerprint(),
-		Authorities: p.id.AuthoritiesMark(), GossipKeys: p.id.GossipKeys().Serial,
+		Authorities: p.id.AuthoritiesMark(), GossipKeys: p.id.GossipKeys().Serial, Boot: p.boot,
 	}
 }

@@ -42,6 +42,7 @@ func (p *Peer) lead(ctx context.Context) error {
 	keep("authorities", p.authorities.Lead)
 	keep("gossip key", p.gossipKey.Lead)
 	keep("controllers and scheduler", func(ctx context.Context) error { return p.leadAPI(ctx, grants) })
+	keep("returning machines", func(ctx context.Context) error { return leadReturns(ctx, p) })
 	work.Wait()
 	return nil
 }

@@ -49,6 +49,8 @@ func consoleRoutes() []route {
 		{"POST " + v1 + "rebalance", users, audited},
 		{"DELETE " + v1 + "rebalance/{id}", users, audited},
 		{"GET " + v1 + "peers/{name}/removal", admins, quiet},
+		{"GET " + v1 + "outage", admins, quiet},
+		{"POST " + v1 + "off", admins, audited},
 		{"POST " + inNamespace + "sources/{name}/undo", users, audited},
 		{"DELETE " + inNamespace + "sources/{name}", users, audited},
 	}

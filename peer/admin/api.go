@@ -53,7 +53,12 @@ type PeerInfo struct {
 	// Fault is what it cannot do, or could not when it was last heard. Fitness is what follows from that while it lives.
 	Fault   fitness.Fault   `json:"fault,omitzero"`
 	Fitness fitness.Verdict `json:"fitness,omitempty"`
+	// Off: the user has said that it is switched off. State says whether it still runs.
+	Off bool `json:"off,omitempty"`
 }
+
+// SwitchedOff tells whether the peer is away on purpose.
+func (p PeerInfo) SwitchedOff() bool { return p.Off && p.State != Alive }
 
 // Status is what `rookery status` shows.
 type Status struct {

@@ -23,7 +23,7 @@ func (ro *Roster) Info() []admin.PeerInfo {
 		info := admin.PeerInfo{
 			Name: r.Name, Address: r.Address.String(), State: admin.Joining, Role: admin.NoRole,
 			Version: r.Version, Joined: r.Joined, Self: r.Name == ro.cfg.Self, Witness: r.Witness,
-			Outdated: ro.cfg.Records.Outdated(r),
+			Outdated: ro.cfg.Records.Outdated(r), Off: r.Power.Off(),
 		}
 		info.Hidden, _ = ro.cfg.Port.Hidden(r.Name)
 		if r.OtherAddress.IsValid() {

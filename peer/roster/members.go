@@ -29,7 +29,7 @@ func (ro *Roster) Snapshot() map[string]controller.Member {
 	var hidden []string
 	reached := 0 // peers that live, with addresses that lead there
 	for _, r := range records {
-		member := controller.Member{Witness: r.Witness, Replica: !slices.Contains(voting, r.Name)}
+		member := controller.Member{Witness: r.Witness, Replica: !slices.Contains(voting, r.Name), Off: r.Power.Off()}
 		seen, ok := ro.cfg.Gossip.Member(r.Name)
 		if ok {
 			switch {
@@ -89,7 +89,7 @@ func (ro *Roster) VolumePeers(lister corelisters.NodeLister) map[string]lifecycl
 func (ro *Roster) VoterRecords() (all []voters.Record, err error) {
 	records, err := ro.cfg.Records.Peers()
 	for _, r := range records {
-		all = append(all, voters.Record{Name: r.Name, Leaving: r.Removing, Witness: r.Witness})
+		all = append(all, voters.Record{Name: r.Name, Leaving: r.Removing, Witness: r.Witness, Off: r.Power.Off()})
 	}
 	return all, err
 }

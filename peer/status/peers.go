@@ -39,6 +39,12 @@ func (f Facts) quorum() []admin.Problem {
 
 func (f Facts) peers() (all []admin.Problem) {
 	for _, peer := range f.Status.Peers {
+		if peer.Off {
+			all = append(all, switchedOff(peer))
+		}
+		if peer.SwitchedOff() {
+			continue
+		}
 		away := admin.Problem{ID: admin.PeerID(peer.Name, admin.Away)}
 		if f.Announced[peer.Name] {
 			away.Patience = rebootTime
@@ -110,7 +116,7 @@ func (f Facts) nodes() (all []admin.Problem) {
 			}
 			all = append(all, p)
 		}
-		if f.Nodes[i].Spec.Unschedulable {
+		if f.Nodes[i].Spec.Unschedulable && !peer.Off {
 			all = append(all, admin.Problem{
 				ID: admin.PeerID(peer.Name, "cordoned"), Severity: admin.Remark,
 				What: fmt.Sprintf("peer %s is cordoned: it gets no new pods", peer.Name), Do: "`rookery uncordon " + peer.Name + "`",

@@ -21,13 +21,14 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 	var machines, away []string
 	for _, peer := range s.Peers {
 		switch {
-		case peer.State == admin.Joining:
-		case !works(peer):
+		case peer.State == admin.Joining && !peer.Off:
+		case !works(peer) || peer.Off:
 			away = append(away, peer.Name)
 		case !peer.Witness:
 			machines = append(machines, peer.Name)
 		}
 	}
+	how := absence(s.Peers)
 	switch {
 	case !s.Quorum && LeftBehind(s) == "":
 		return total("", "There is no quorum: if a machine is lost now, nothing moves to another one.")
@@ -36,7 +37,7 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 	case len(machines) == 1 && len(s.Peers) == 1:
 		return total(machines[0], "This site is one machine: nothing would survive its loss.")
 	case len(machines) == 1:
-		return total(machines[0], sentence(away, "only "+machines[0]+" runs pods: nothing would survive its loss"))
+		return total(machines[0], sentence(away, how, "only "+machines[0]+" runs pods: nothing would survive its loss"))
 	}
 	local = slices.DeleteFunc(slices.Clone(local), func(r admin.Risk) bool { // it is lost already, which is a problem
 		return r.Peer != "" && !slices.ContainsFunc(s.Peers, func(peer admin.PeerInfo) bool { return peer.Name == r.Peer })
@@ -47,13 +48,13 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 		if len(told) == 0 { // else the next loss is the news: what is on a peer that is away has its problems
 			told = risks
 		}
-		return admin.Survival{Summary: sentence(away, summary(told)), Risks: risks}
+		return admin.Survival{Summary: sentence(away, how, summary(told)), Risks: risks}
 	}
 	clause := "everything would survive the loss of any one machine"
 	if len(away) > 0 {
 		clause = "all that runs would survive the loss of one more machine"
 	}
-	return admin.Survival{Survives: true, Summary: sentence(away, clause), Risks: []admin.Risk{}}
+	return admin.Survival{Survives: true, Summary: sentence(away, how, clause), Risks: []admin.Risk{}}
 }
 
 // total is the answer where one risk is that of everything.
@@ -182,15 +183,15 @@ func nounOf(o admin.Object) string {
 	return "application"
 }
 
-// sentence completes a clause, and says first who is away.
-func sentence(away []string, clause string) string {
+// sentence completes a clause, and says first who is away, and how.
+func sentence(away []string, how, clause string) string {
 	switch len(away) {
 	case 0:
 		return strings.ToUpper(clause[:1]) + clause[1:] + "."
 	case 1:
-		return "While " + away[0] + " is away, " + clause + "."
+		return "While " + away[0] + " is " + how + ", " + clause + "."
 	}
-	return fmt.Sprintf("While %d machines are away, %s.", len(away), clause)
+	return fmt.Sprintf("While %d machines are %s, %s.", len(away), how, clause)
 }
 
 func joined(words []string, last string) string {

@@ -219,7 +219,7 @@ func (w *witness) lead(ctx context.Context) error {
 		Records: func() (all []voters.Record, err error) {
 			records, err := w.registry.Peers()
 			for _, r := range records {
-				all = append(all, voters.Record{Name: r.Name, Leaving: r.Removing, Witness: r.Witness})
+				all = append(all, voters.Record{Name: r.Name, Leaving: r.Removing, Witness: r.Witness, Off: r.Power.Off()})
 			}
 			return all, err
 		},
