@@ -25,12 +25,16 @@ import (
 
 const (
 	waitFlag  = "wait-for-volumes"
+	offFlag   = "off"
 	drainHelp = `
 
  Before the pods, drain copies their replicated volumes to a node that can take them, unless one is in sync. After ` +
 		`the pods, it waits until the replicated volumes of the node have moved; --timeout is for all of that. ` +
 		`It fails if a volume cannot leave, and names the local volumes, which stay. The leader drains a node that has ` +
-		`replicated volumes, so that goes on if this command is killed: see "rookery operations".`
+		`replicated volumes, so that goes on if this command is killed: see "rookery operations".
+
+ With --off, the nodes then give up their votes, so that the site works while they are switched off, even with one ` +
+		`machine of three. They are uncordoned and vote again when they have booted.`
 )
 
 // drainVolumesToo has drain end when the replicated volumes have left the nodes, and not say "drained" before that.
@@ -41,34 +45,45 @@ func drainVolumesToo(kubectl *cobra.Command, config *genericclioptions.ConfigFla
 		}
 		c.Long += drainHelp
 		wait := c.Flags().Bool(waitFlag, true, "If true, wait until the replicated volumes have left the node too.")
+		off := c.Flags().Bool(offFlag, false, "If true, take the node's vote too, so that it can be switched off.")
 		podsOnly := c.Run
 		c.Run = func(c *cobra.Command, args []string) {
+			if *off && (!*wait || util.GetFlagString(c, "pod-selector") != "") {
+				util.CheckErr(errors.New("--off empties the whole node: leave out --pod-selector and --" + waitFlag))
+			}
+			factory := factoryOf(c, config)
+			d, err := newVolumeDrain(c, factory, streams)
+			util.CheckErr(err)
+			site, err := newSiteDrain(d, factory, *off)
+			util.CheckErr(err)
+			util.CheckErr(site.check(context.Background(), args, util.GetFlagString(c, "selector")))
 			if *wait {
-				util.CheckErr(drainAll(c, args, config, streams))
+				util.CheckErr(d.drainAll(c, args, factory, streams))
 			} else {
 				podsOnly(c, args)
+			}
+			if *off && !d.scope.DryRun {
+				util.CheckErr(site.switchOff(context.Background()))
 			}
 		}
 	}
 }
 
-// drainAll drains the pods and then the volumes, by the flags of c. If the pods cannot be drained, the process ends.
-func drainAll(c *cobra.Command, args []string, config *genericclioptions.ConfigFlags, streams genericiooptions.IOStreams) error {
-	began := time.Now()
-	factory := factoryOf(c, config)
+// newVolumeDrain reads the flags of c.
+func newVolumeDrain(c *cobra.Command, factory util.Factory, streams genericiooptions.IOStreams) (d volumeDrain, _ error) {
 	client, err := factory.KubernetesClientSet()
 	if err != nil {
-		return err
+		return d, err
 	}
 	dryRun, err := util.GetDryRunStrategy(c)
 	if err != nil {
-		return err
+		return d, err
 	}
 	selector, err := labels.Parse(util.GetFlagString(c, "pod-selector"))
 	if err != nil {
-		return fmt.Errorf("read --pod-selector: %w", err)
+		return d, fmt.Errorf("read --pod-selector: %w", err)
 	}
-	d := volumeDrain{
+	d = volumeDrain{
 		scope: drain.Scope{
 			Pods: selector, DryRun: dryRun != util.DryRunNone,
 			IfAlone: " (for a reboot the data can stay: --" + waitFlag + "=false)",
@@ -76,8 +91,13 @@ func drainAll(c *cobra.Command, args []string, config *genericclioptions.ConfigF
 		client: client, out: streams.Out, errOut: streams.ErrOut,
 	}
 	if timeout := util.GetFlagDuration(c, "timeout"); timeout > 0 {
-		d.deadline = began.Add(timeout)
+		d.deadline = time.Now().Add(timeout)
 	}
+	return d, nil
+}
+
+// drainAll drains the pods and then the volumes, by the flags of c. If the pods cannot be drained, the process ends.
+func (d volumeDrain) drainAll(c *cobra.Command, args []string, factory util.Factory, streams genericiooptions.IOStreams) error {
 	if !util.GetFlagBool(c, "disable-eviction") {
 		d.warnOfBudgets(context.Background(), args, util.GetFlagString(c, "selector"))
 	}

@@ -16,23 +16,23 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
-	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/peer/reset"
 )
 
 func downCommand() *cobra.Command {
-	var pods, folders, restart bool
+	var pods, folders, yes bool
 	var grace time.Duration
 	c := &cobra.Command{Use: "down", Short: "Stop this machine's peer; its state is kept and its pods live on", Args: cobra.NoArgs,
 		Example: `  sudo rookery down
   # Before the machine is switched off: hand its pods over, too
-  sudo rookery down --pods
-  # Restart without systemd
-  sudo rookery down --for-restart && sudo rookery up --detach`,
+  sudo rookery down --pods`,
 		Long: `Stops this machine's peer. Nothing that was written to a replicated volume is lost:
 a volume whose pod still runs waits for this peer, and the pod is stopped after
 10 s without it. With --pods, the pods that another peer can take are handed over
-with their volumes, as at a shutdown of the machine, and the others are ended.`,
+with their volumes, as at a shutdown of the machine, and the others are ended.
+
+It first says which applications this stops. At a terminal it asks if the other
+peers would lose their quorum and pause pods; "rookery drain --off" avoids that.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			request, limit := "", time.Duration(0)
 			if pods = pods || folders; pods {
@@ -46,16 +46,13 @@ with their volumes, as at a shutdown of the machine, and the others are ended.`,
 			if err != nil {
 				return err
 			}
-			if err := stopRequest(dir).stop(request, limit, c.OutOrStdout()); err != nil {
-				return err
-			}
-			if !restart && os.Geteuid() == 0 { // only a witness runs as another user
-				if err := network.ReleasePorts(c.Context()); err != nil {
-					fmt.Fprintf(c.ErrOrStderr(), "For two minutes, clients of Ingresses may wait instead of being refused: %v\n", err)
+			if pid != 0 {
+				if err := warnOfDown(c, pods, yes); err != nil {
+					return err
 				}
 			}
-			if pid != 0 && !pods {
-				return nil
+			if err := stopRequest(dir).stop(request, limit, c.OutOrStdout()); err != nil || pid != 0 && !pods {
+				return err
 			}
 			cfg, err := readConfig() // if it cannot be read, a peer may run with another data directory
 			if err != nil {
@@ -80,10 +77,8 @@ with their volumes, as at a shutdown of the machine, and the others are ended.`,
 		}}
 	c.Flags().BoolVar(&pods, "pods", false, "end its pods, too, and take their network away; they start again with the peer, or elsewhere")
 	c.Flags().BoolVar(&folders, "folders", false, "as --pods, and make its live folders ordinary ones until it starts again")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	c.Flags().Var(cli.DurationOrZero(&grace, 30*time.Second), "grace", "how long pods may take to end")
-	c.Flags().BoolVar(&restart, "for-restart", false, "have new clients of Ingresses wait for the next start, for up to 2 minutes")
-	c.MarkFlagsMutuallyExclusive("for-restart", "pods")
-	c.MarkFlagsMutuallyExclusive("for-restart", "folders")
 	return c
 }
 

@@ -34,9 +34,16 @@ func completePeers(c *cobra.Command, given []string, _ string) (names []cobra.Co
 		return nil, cobra.ShellCompDirectiveError
 	}
 	for _, p := range peers {
-		names = append(names, cobra.CompletionWithDesc(p.Name, p.State))
+		names = append(names, cobra.CompletionWithDesc(p.Name, stateText(p)))
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+func stateText(p admin.PeerInfo) string {
+	if p.SwitchedOff() {
+		return "off"
+	}
+	return p.State
 }
 
 func printPeers(out io.Writer, peers []admin.PeerInfo) error {
@@ -57,7 +64,7 @@ func printPeers(out io.Writer, peers []admin.PeerInfo) error {
 		if p.Hidden {
 			address += " (hidden)"
 		}
-		state := p.State
+		state := stateText(p)
 		if p.Fitness != "" {
 			state += " (" + string(p.Fitness) + ")"
 		}

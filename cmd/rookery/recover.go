@@ -87,11 +87,19 @@ func describeRecovery(r peer.Recovery, out io.Writer) {
 	fmt.Fprintf(out, ".\nIt will be the only voter, in the place of %s.\n", strings.Join(r.Voters, ", "))
 	if len(r.Others) > 0 {
 		fmt.Fprintf(out, "The other peers (%s) will take its state when they meet it. Later changes that only they have are lost.\n", strings.Join(r.Others, ", "))
-		fmt.Fprintln(out, "Replicated volumes of missing peers fail over to their newest copy. "+
-			"Local ones wait for their machine.")
+		fmt.Fprintln(out, volumesAfterRecovery(len(r.Others)), "Local ones wait for their machine.")
 	}
 	fmt.Fprintln(out, "Keys are rolled back with the state: repeat each `rookery rotate` that this peer has missed.")
 	if len(r.Older) > 0 {
 		fmt.Fprintf(out, "Install this version of rookery on %s before rookery runs there again.\n", strings.Join(r.Older, ", "))
 	}
+}
+
+func volumesAfterRecovery(others int) string {
+	if others == 1 {
+		return "Two peers have no automatic failover: each replicated volume of the other one waits for " +
+			"`rookery volumes promote CLAIM`."
+	}
+	return "Replicated volumes of missing peers fail over if a copy is in sync and their claim allows it; " +
+		"`rookery status` names those that need `rookery volumes promote CLAIM`."
 }

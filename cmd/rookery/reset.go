@@ -38,7 +38,7 @@ func resetCommand() *cobra.Command {
 the persistent volumes in it. Images, the configuration and the program stay. The live folders
 of Compose projects get their data first.
 
-Move away first what is to go on: 'rookery drain NAME --ignore-daemonsets --delete-emptydir-data'.
+Move away first what is to go on: 'rookery drain NAME --off --ignore-daemonsets --delete-emptydir-data'.
 Then stop rookery, and run this. Afterwards 'rookery peers remove NAME', on another peer,
 takes the machine out of the cluster.`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -133,5 +133,7 @@ func warnOfReset(out io.Writer, dir string) error {
 		fmt.Fprintf(out, ",\nwith the files, or a copy, of %d persistent volumes (`rookery volumes` on another peer shows who else has them)", len(volumes))
 	}
 	fmt.Fprintln(out, ".")
+	fmt.Fprintln(out, "If `rookery status` on another peer shows no quorum now, start this one again and "+
+		"run `rookery drain NAME --off` first.")
 	return nil
 }

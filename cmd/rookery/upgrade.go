@@ -58,7 +58,7 @@ func (u upgradedCluster) Status(ctx context.Context) (fleet.Status, error) {
 	status := fleet.Status{Quorum: s.Quorum, ReadyPods: s.Pods.Ready, Pods: s.Pods.Total}
 	for _, p := range s.Peers {
 		status.Peers = append(status.Peers, fleet.Peer{
-			Name: p.Name, Address: p.Address, Version: p.Version, State: p.State,
+			Name: p.Name, Address: p.Address, Version: p.Version, State: stateText(p),
 			Alive: p.State == admin.Alive, Self: p.Self, Witness: p.Witness,
 			Leader: p.Role == admin.Leader, Votes: p.Role == admin.Leader || p.Role == admin.Voter,
 		})

@@ -4,5 +4,5 @@ set -e
 case "${1:-}" in upgrade|1) exit 0 ;; esac
 if [ -d /run/systemd/system ]; then systemctl disable --now rookery.service || true; fi
 # Nobody would look after its pods, and others run them by now.
-rookery down --folders || echo 'Some pods of this machine may still run: see `podman pod ps`. If a folder is named above,
+rookery down --folders --yes || echo 'Some pods of this machine may still run: see `podman pod ps`. If a folder is named above,
 install the package again: its data is kept.' >&2

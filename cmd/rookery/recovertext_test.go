@@ -1,0 +1,16 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/rundigitalplatform/rookery/peer"
+)
+
+func TestRecoveryOfTwoPromisesNoFailover(t *testing.T) {
+	var out strings.Builder
+	describeRecovery(peer.Recovery{Name: "h2", Voters: []string{"h1"}, Others: []string{"h1"}}, &out)
+	if text := out.String(); !strings.Contains(text, "waits for `rookery volumes promote") {
+		t.Error(text)
+	}
+}

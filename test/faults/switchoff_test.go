@@ -1,0 +1,76 @@
+package faults
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
+)
+
+// The leader and a volume's primary are switched off. The third machine works alone, also after a reboot. The two make
+// no cluster without it, and all is as before when they meet.
+func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
+	labtest.Soak(t) // the tests of cluster/voters and peer/internal/switchoff
+	shared.Begin(t)
+	do := func(verb func(context.Context, string) error, hosts ...string) {
+		t.Helper()
+		for _, host := range hosts {
+			if err := verb(t.Context(), host); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	shows := func(host, line string, want ...string) {
+		t.Helper()
+		began := time.Now()
+		labtest.Shows(t, shared.Lab, patience, host, line, want...)
+		t.Logf("%.1f s: %s", time.Since(began).Seconds(), line)
+	}
+	const inPod = "rookery -n hello exec ledger-0 -- "
+	shared.Must(t, "h1", "rookery", "image", "load", filepath.Join(shared.Bin, "busybox.tar"))
+	shared.Apply(t, "h1", fmt.Sprintf(ledger, t.TempDir()))
+	shows("h1", inPod+"sh -c 'echo before >/data/note'")
+	home := strings.TrimSpace(shared.Sh(t, "h1", "rookery -n hello get pod ledger-0 -o jsonpath={.spec.nodeName}"))
+	leader, hosts := shared.Leader(t), []string{"h1", "h2", "h3"}
+	at := slices.IndexFunc(hosts, func(h string) bool { return h != home && h != leader })
+	left := hosts[at]
+	off := slices.Delete(hosts, at, at+1)
+
+	drain := "rookery drain " + strings.Join(off, " ") + " --ignore-daemonsets --delete-emptydir-data --force"
+	shows(left, drain+" --dry-run=client 2>&1", "leaves "+left+" without a quorum")
+	t.Log(shared.Sh(t, leader, drain+" --off 2>&1"))
+	do(shared.Crash, off...)
+	shows(left, inPod+"sh -c 'echo alone >>/data/note'")
+	shows(left, "rookery status --check", off[0]+" is switched off on purpose", "While 2 machines are off")
+	t.Log(shared.Sh(t, left, "rookery status"))
+	do(shared.Reboot, left)
+	shows(left, inPod+"true")
+
+	do(shared.Poweroff, left)
+	do(shared.Start, off...)
+	for _, host := range off {
+		shows(host, "rookery status", "Missing: "+left)
+	}
+	do(shared.Start, left)
+	shows(left, "rookery peers | grep -c voter", "2")
+	shows(left, "rookery get nodes | grep -c ' Ready '", "3")
+	shows(left, inPod+"true")
+	labtest.HasData(t, shared.Sh(t, left, inPod+"cat /data/note"), "before", "alone")
+	copied(t, left, time.Now())
+
+	// An ordinary shutdown takes no vote: the two that stopped first start the site.
+	do(shared.Poweroff, off[0])
+	shows(off[1], "rookery down 2>&1", "leaves "+left+" without a quorum")
+	do(shared.Poweroff, off[1], left)
+	do(shared.Start, off...)
+	shows(off[0], "rookery -n hello delete statefulset ledger --ignore-not-found")
+	do(shared.Start, left)
+	shared.AllReady(t, patience)
+	noVolumes(t, left)
+	shared.Agree(t)
+}
