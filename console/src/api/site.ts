@@ -58,6 +58,8 @@ export interface Peer {
   witness?: boolean;
   hidden?: boolean;
   diskFull?: boolean;
+  /** It is switched off on purpose, or may be. */
+  off?: boolean;
   /** What it cannot do; `over`: it can again, and has yet to prove steady. */
   fault?: { cause: string; over?: boolean };
   outdated?: boolean;

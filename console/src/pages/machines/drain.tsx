@@ -15,6 +15,7 @@ import { Card } from "../../ui/page";
 import { Items, type Item } from "./items";
 import { drainPath, useDrain, type Drain } from "./live";
 import { hasDrain, isCordoned, type Machine } from "./model";
+import { QuorumWarning } from "./outage";
 
 function podFate({ outlook, why, loses, down, terminating }: Drain["pods"][number], phase: Drain["phase"]): State {
   const planned = phase === "planned";
@@ -79,6 +80,7 @@ export async function drain(name: string): Promise<void> {
           on another machine if it can run there. Replicated volumes move with all their data.
         </p>
         {plan.pods.length + plan.volumes.length === 0 && <p class="soft">It has no pods and no volumes now.</p>}
+        <QuorumWarning name={name} />
         <Remaining report={plan} />
       </>
     ),
@@ -117,6 +119,7 @@ export function DrainProgress({ machine }: { machine: Machine }) {
   const again = may && live.value?.pods.some((pod) => pod.outlook === "stuck");
   return (
     <Card title="Drain" actions={again && <Button small onClick={() => drain(name)}>Drain again…</Button>}>
+      <QuorumWarning name={name} />
       <Await live={live}>{(report) => <><Summary name={name} report={report} /><Remaining report={report} /></>}</Await>
     </Card>
   );
@@ -127,7 +130,7 @@ function Summary({ name, report }: { name: string; report: Drain }) {
   if (phase === "drained") {
     return (
       <Note tone="good" title={`${name} is drained`}>
-        It can be rebooted or stopped. Uncordon it when it is to take pods again.
+        Uncordon it when it is to take pods again.
         {volumes.length > 0 && " The volumes below are still on its disk."}
       </Note>
     );

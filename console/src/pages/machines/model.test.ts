@@ -10,6 +10,7 @@ const node = (...holding: string[]) =>
 test("a machine's state", () => {
   const cases: [Peer | undefined, Node | undefined, string][] = [
     [peer(), node("Ready"), "Ready"],
+    [peer({ state: "dead", off: true }), node("Ready"), "Off"],
     [peer({ state: "dead" }), node("Ready"), "Dead"], // without quorum
     [undefined, node(), "Not ready"],
     [peer(), node("Ready", "MemoryPressure"), "Short of memory"],

@@ -37,6 +37,7 @@ const pressures = { MemoryPressure: "Short of memory", DiskPressure: "Short of d
 /** How a machine is, whether or not it is cordoned. Gossip's word comes first: without quorum, Nodes are not updated. */
 export function machineState({ peer, node }: Machine): State {
   const absence = peer && absences[peer.state];
+  if (absence && peer.off) return { text: "Off", tone: "idle", detail: "It is switched off on purpose." };
   if (absence) return absence;
   if (peer?.fault?.over) return { text: "Recovering", tone: "warn", detail: `A moment ago, ${peer.fault.cause}.` };
   if (peer?.fault) return { text: "Failing", tone: "bad", detail: `It cannot do its work: ${peer.fault.cause}.` };

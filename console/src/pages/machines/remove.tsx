@@ -16,6 +16,7 @@ import { Loading, Note } from "../../ui/notes";
 import { toast } from "../../ui/toast";
 import { Items } from "./items";
 import type { Machine } from "./model";
+import { QuorumWarning } from "./outage";
 
 /** What becomes of a volume on the peer. */
 interface Fate {
@@ -52,6 +53,7 @@ export function RemoveDialog({ machine, onClose }: Props) {
   return (
     <Dialog title={`${machine.name} is still running`} onClose={onClose}>
       <p>Only a machine whose daemon has stopped can be removed.</p>
+      <QuorumWarning name={machine.name} />
       <ol class="steps">
         {machine.node && <li>Drain it, so that its pods and volumes move away with all their data.</li>}
         <li>

@@ -22,6 +22,7 @@ export function Summary({ status, problems, applications }: Props) {
   const active = applications?.filter((app) => app.state.tone !== "idle");
   const healthy = active?.filter((app) => app.state.tone === "good");
   const alive = status?.peers.filter((peer) => peer.state === "alive");
+  const expected = status?.peers.filter((peer) => peer.state === "alive" || !peer.off);
   const tone = problems?.some((p) => p.severity === "critical") ? "bad" : problems?.length ? "warn" : "good";
   const stories = status?.problems?.flatMap(({ story }) => story ?? []) ?? [];
   return (
@@ -30,7 +31,7 @@ export function Summary({ status, problems, applications }: Props) {
         : status?.survival && (tone !== "bad" || !status.survival.survives) // no green shield above what is broken
           ? <Verdict status={status} survival={status.survival} /> : <Health problems={problems} tone={tone} />}
       <div class="summary-numbers">
-        {status && <Share href="#/machines" label="Machines" some={alive} all={status.peers} are="online" short="bad" />}
+        {status && <Share href="#/machines" label="Machines" some={alive} all={expected} are="online" short="bad" />}
         <Share href="#/apps" label="Applications" some={healthy} all={active} are="healthy" short="warn" />
         <Share href="#/volumes" label="Volumes" some={copied} all={own} are="have a copy" short="warn" />
         <Figure href="#/problems" label="Problems" tone={problems && tone} value={problems?.length}
