@@ -71,10 +71,9 @@ func Upgrade(m Machine, o Offer) ([]Step, error) {
 	if err != nil {
 		return nil, err
 	}
-	const down = "rookery down --for-restart || rookery down" // earlier versions lack the flag
-	restart := down + "; rookery up --detach"
+	restart := "rookery down; rookery up --detach"
 	if m.Systemd { // a peer that was started by hand would keep the service from starting
-		restart = "systemctl is-active -q rookery || " + down + "; systemctl restart rookery"
+		restart = "systemctl is-active -q rookery || rookery down; systemctl restart rookery"
 	}
 	return append(steps, Step{Does: "restarting the peer", Script: toTheEnd(restart)}), nil
 }

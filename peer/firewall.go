@@ -2,7 +2,6 @@ package peer
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/admission"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/ingress"
-	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/published"
 )
 
@@ -48,14 +46,6 @@ func (c Config) openPorts(backend string) []string {
 		lan = &c.DNS.LAN
 	}
 	return append(c.Ports.Between(backend), c.Ports.ForClients(lan, c.Ingress.HTTP, c.Ingress.HTTPS)...)
-}
-
-// holdPorts is [network.HoldPorts], unless the machine stops: clients are then to try another peer at once.
-func (c Config) holdPorts(ctx context.Context, ports []uint16) error {
-	if c.MachineStops != nil && c.MachineStops() {
-		return nil
-	}
-	return network.HoldPorts(ctx, ports)
 }
 
 // withPorts tells admission which ports no Service may publish, and how to ask who has a host. The ports are the same

@@ -70,7 +70,13 @@ func (p *Peer) composeServices() error {
 	proxy.Changed = p.live.Subscribe() // for as long as the daemon runs
 	proxy.Issue, proxy.Issued, proxy.Metrics = p.lanCA.Issue, p.lanCA.Issued, ingress.NewMetrics()
 	proxy.HasGateways = func() bool { return p.api.Used(gw.Resource("gateways")) }
-	proxy.HoldPorts, proxy.ReleasePorts = p.cfg.holdPorts, network.ReleasePorts
+	proxy.ReleasePorts = network.ReleasePorts
+	proxy.HoldPorts = func(ctx context.Context, ports []uint16) error {
+		if !p.shutdown.LeavesPods() { // clients are to try another peer at once
+			return nil
+		}
+		return network.HoldPorts(ctx, ports)
+	}
 	if p.proxy, err = ingress.New(proxy); err != nil {
 		return err
 	}

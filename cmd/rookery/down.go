@@ -27,8 +27,8 @@ func downCommand() *cobra.Command {
   # Before the machine is switched off: hand its pods over, too
   sudo rookery down --pods`,
 		Long: `Stops this machine's peer. Nothing that was written to a replicated volume is lost:
-a volume whose pod still runs waits for this peer, and the pod is stopped after
-10 s without it. With --pods, the pods that another peer can take are handed over
+a volume whose pod still runs waits for this peer, and the pod is paused after
+90 s without it. With --pods, the pods that another peer can take are handed over
 with their volumes, as at a shutdown of the machine, and the others are ended.
 
 It first says which applications this stops. At a terminal it asks if the other

@@ -18,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/durable"
 	"github.com/rundigitalplatform/rookery/peer/check"
+	"github.com/rundigitalplatform/rookery/peer/declared"
 )
 
 // started is what a daemon notes of its start, so that a later `up --detach` can tell whether it asks for the same.
@@ -79,7 +80,7 @@ func (c *config) runsAsAsked(pid int) error {
 		return nil
 	}
 	return fmt.Errorf("this machine's peer runs already (process %d), with other settings: %s. A peer reads them only when "+
-		"it starts: run `rookery down --for-restart` and then this again, or `systemctl restart rookery` if it is a service",
+		"it starts: run `rookery down` and then this again, or `systemctl restart rookery` if it is a service",
 		pid, strings.Join(others, "; "))
 }
 

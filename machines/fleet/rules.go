@@ -39,7 +39,7 @@ func upgradeOrder(peers []Peer, names []string, version string) ([]string, error
 				"run `rookery upgrade` there", p.Name, p.Version, version)
 		case p.Self:
 			return nil, fmt.Errorf("this machine's peer still runs version %s: restart it first, "+
-				"with `systemctl restart rookery`, or `rookery down --for-restart && rookery up --detach`", p.Version)
+				"with `systemctl restart rookery`, or `rookery down && rookery up --detach`", p.Version)
 		case len(names) == 0 || slices.Contains(names, p.Name):
 			if p.Leader {
 				leader = append(leader, p.Name)

@@ -53,6 +53,8 @@ type PeerInfo struct {
 	// Fault is what it cannot do, or could not when it was last heard. Fitness is what follows from that while it lives.
 	Fault   fitness.Fault   `json:"fault,omitzero"`
 	Fitness fitness.Verdict `json:"fitness,omitempty"`
+	// Restarting: it is not alive only because its daemon was stopped a moment ago. Its pods run on.
+	Restarting bool `json:"restarting,omitempty"`
 	// Off: the user has said that it is switched off. State says whether it still runs.
 	Off bool `json:"off,omitempty"`
 }

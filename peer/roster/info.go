@@ -36,6 +36,7 @@ func (ro *Roster) Info() []admin.PeerInfo {
 			info.PodCIDRs = append(info.PodCIDRs, share.String())
 		}
 		if m, ok := ro.cfg.Gossip.Member(r.Name); ok {
+			info.Restarting = ro.restarting(m)
 			if m.Self || m.State.Up() {
 				info.RoundTrip, info.DiskFull = m.RTT, m.Full
 			}

@@ -38,7 +38,7 @@ func (ro *Roster) Snapshot() map[string]controller.Member {
 			case seen.State != cluster.StateUnknown:
 				member.Liveness = controller.Dead
 			}
-			member.Restarting = ro.cfg.Restarting != nil && ro.cfg.Restarting(seen)
+			member.Restarting = ro.restarting(seen)
 			if seen.Address.IsValid() {
 				r.Address, r.Port = seen.Address, seen.Port
 			}
@@ -71,6 +71,10 @@ func (ro *Roster) Snapshot() map[string]controller.Member {
 		all[name] = member
 	}
 	return all
+}
+
+func (ro *Roster) restarting(m cluster.Member) bool {
+	return ro.cfg.Restarting != nil && ro.cfg.Restarting(m)
 }
 
 // Subscribe wakes on changes of gossip; a new record comes with gossip of its peer.

@@ -94,6 +94,7 @@ func Incidents(found []admin.Problem, peers []admin.PeerInfo, o Objects, before 
 func openingOf(peer admin.PeerInfo) (id, text string) {
 	cause, _, _ := strings.Cut(peer.Fault.Cause, ": ") // an error's text would push the outcome off the screen
 	switch down := peer.State == admin.Dead || peer.State == admin.Left; {
+	case peer.Restarting:
 	case down && peer.Fault.Ability != "":
 		return admin.PeerID(peer.Name, admin.Unfit), fmt.Sprintf("%s is down; before that, %s.", peer.Name, cause)
 	case down:

@@ -55,6 +55,10 @@ func (f Facts) peers() (all []admin.Problem) {
 			if away.Do = "check its power, cable and `systemctl status rookery`"; f.Announced[peer.Name] {
 				away.Do = "switch it on again, or run `systemctl start rookery` there"
 			}
+			if peer.Restarting {
+				away.What += ": its daemon was stopped, and its pods run on for up to 90 s"
+				away.Do = "wait for its restart, or run `systemctl start rookery` there"
+			}
 			if f.Status.Quorum {
 				away.Do += "; if it is gone for good: `rookery peers remove " + peer.Name + "`"
 			}

@@ -51,7 +51,7 @@ func (s Site) outage(ctx context.Context, names []string, cordoned bool) (o admi
 		}
 	}
 	if len(fenced) > 0 {
-		o.Fenced = fmt.Sprintf("These pods do not keep running unless the daemon is back soon: %s. To move them first: "+
+		o.Fenced = fmt.Sprintf("These pods are paused unless the daemon is back within 90 s: %s. To move them first: "+
 			"`rookery drain %s --ignore-daemonsets`.", few(fenced), strings.Join(names, " "))
 	}
 	o.Quorum = lostQuorum(peers, going, pauses)
