@@ -91,9 +91,11 @@ func (h *health) carryOut(ctx context.Context, node *corev1.Node, v verdict) err
 	if v.retaint {
 		updated := node.DeepCopy()
 		updated.Spec.Taints = v.taints
-		if _, err := h.client.CoreV1().Nodes().Update(ctx, updated, metav1.UpdateOptions{}); err != nil {
+		fresh, err := h.client.CoreV1().Nodes().Update(ctx, updated, metav1.UpdateOptions{})
+		if err != nil {
 			return fmt.Errorf("set taints: %w", err)
 		}
+		node = fresh // tolerations count from the taint; the condition may be from before an outage of the whole site
 		h.logger.Info("node is tainted anew", "node", node.Name, "taints", len(v.taints))
 	}
 	if !v.silence {
