@@ -36,6 +36,16 @@ func (l *Lineage) excludes(peer string, head Position) bool {
 	return !listed && i > 0 && i < len(l.Heads) && head.Snapshot > l.Acked[peer]
 }
 
+// forgets tells whether the lineage has moved past a peer's head without knowing of that peer, as after a rollback to
+// before its copy was placed.
+func (l *Lineage) forgets(peer string, head Position) bool {
+	if l == nil || head.Epoch == 0 {
+		return false
+	}
+	_, known := l.Acked[peer]
+	return !known && head.Snapshot < l.Heads[0]
+}
+
 // lineage returns that of the head; nil: it has none, as after a restore or from an earlier version.
 func (e Entry) lineage() *Lineage {
 	if l := e.Lineage; l != nil && len(l.Heads) > 0 && l.Heads[len(l.Heads)-1] == e.Head.Snapshot {

@@ -55,7 +55,7 @@ func (p *planner) dropSurplus(g, due group) {
 	diverged := each(g, func(r *Record) bool {
 		theirs, head := report.Entries[r.Name], p.Local[r.Name].Head
 		later := head.Epoch == theirs.Head.Epoch && head.Snapshot > theirs.Head.Snapshot
-		return later || theirs.lineage().excludes(p.Self, head)
+		return later || theirs.lineage().excludes(p.Self, head) || theirs.lineage().forgets(p.Self, head)
 	})
 	switch traced := due.any(func(r *Record) bool { return p.Local[r.Name].lineage() != nil }); {
 	case traced && !answered:
