@@ -18,7 +18,6 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/durable"
 	"github.com/rundigitalplatform/rookery/peer/check"
-	"github.com/rundigitalplatform/rookery/peer/declared"
 )
 
 // started is what a daemon notes of its start, so that a later `up --detach` can tell whether it asks for the same.

@@ -159,7 +159,7 @@ dd if=/dev/zero of=trimmed bs=1M count=200 conv=fsync; rm trimmed; sync -f .; fs
 }
 
 func (t *testbed) freezeDisk(ctx context.Context) error {
-	return errors.Join(t.SetDisk(ctx, t.host, lab.Stalled), t.bench.settle(ctx, hiccup), t.SetDisk(ctx, t.host, lab.OK))
+	return errors.Join(t.SetDisk(ctx, t.host, lab.Frozen), t.bench.settle(ctx, hiccup), t.SetDisk(ctx, t.host, lab.OK))
 }
 
 func (t *testbed) suspend(ctx context.Context) error {
