@@ -94,6 +94,11 @@ func TestObjects(t *testing.T) {
 			"deployment/shop/web critical hidden: its pods are slow"},
 		"not ready, with an event": {func(o *Objects) { unready(o, time.Hour); warns(o, "probe") },
 			"deployment/shop/web critical : has 0 of 1 pods ready: pod web-1-x: Failed: probe"},
+		"refused, as only an event tells": {func(o *Objects) {
+			o.Pods, o.Events = nil, func(metav1.Object) []corev1.Event {
+				return []corev1.Event{{Type: corev1.EventTypeWarning, Reason: "FailedCreate", Message: "policy never"}}
+			}
+		}, "deployment/shop/web critical : policy never"},
 		"between two crashes": {func(o *Objects) {
 			s := &o.Pods[0].Status.ContainerStatuses[0]
 			s.RestartCount, s.State.Running = 5, &corev1.ContainerStateRunning{StartedAt: ago(time.Minute)}

@@ -121,7 +121,11 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 		return p, false
 	case int(ready) == len(pods) && !c.terminating(w.owner()):
 		why := cmp.Or(c.warning(w.Object), c.overdue(w.owner()), "the missing pods are not being created")
-		p = admin.Problem{What: reasoned(count, why), Early: admin.Hidden, Patience: settleTime}
+		p = admin.Problem{What: reasoned(count, why), Patience: settleTime}
+		// StatefulSets and DaemonSets have no condition for a pod that is refused.
+		if !slices.ContainsFunc(c.events(w.Object), func(e corev1.Event) bool { return e.Reason == "FailedCreate" }) {
+			p.Early = admin.Hidden
+		}
 	case awaiting(pods...) != "":
 		p = admin.Problem{What: reasoned(count, awaiting(pods...)), Early: admin.Remark, Patience: longTime}
 	case initialising(pods) != "":
