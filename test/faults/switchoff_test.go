@@ -25,6 +25,7 @@ func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
 			}
 		}
 	}
+	start := func(ctx context.Context, host string) error { return shared.Start(ctx, host) }
 	shows := func(host, line string, want ...string) {
 		t.Helper()
 		began := time.Now()
@@ -52,11 +53,11 @@ func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
 	shows(left, inPod+"true")
 
 	do(shared.Poweroff, left)
-	do(shared.Start, off...)
+	do(start, off...)
 	for _, host := range off {
 		shows(host, "rookery status", "Missing: "+left)
 	}
-	do(shared.Start, left)
+	do(start, left)
 	shows(left, "rookery peers | grep -c voter", "2")
 	shows(left, "rookery get nodes | grep -c ' Ready '", "3")
 	shows(left, inPod+"true")
@@ -67,9 +68,9 @@ func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
 	do(shared.Poweroff, off[0])
 	shows(off[1], "rookery down 2>&1", "leaves "+left+" without a quorum")
 	do(shared.Poweroff, off[1], left)
-	do(shared.Start, off...)
+	do(start, off...)
 	shows(off[0], "rookery -n hello delete statefulset ledger --ignore-not-found")
-	do(shared.Start, left)
+	do(start, left)
 	shared.AllReady(t, patience)
 	noVolumes(t, left)
 	shared.Agree(t)
