@@ -62,6 +62,7 @@ type Prober struct {
 type verdict struct {
 	unreached []string
 	narrow    []string // those of unreached from which small probes return, and no large ones
+	passable  bool     // the link to one of unreached has carried all small probes
 	detours   map[string]string
 	losing    bool // the last probe to this peer itself is lost
 	broken    bool // too many are
@@ -75,6 +76,7 @@ type target struct {
 	unreached []string   // by its last report
 	reported  int        // in this round
 	small     int        // how many small probes have returned since the last large one
+	smallOut  int        // how many have not, since it was last reached
 }
 
 // NewProber returns the prober of the peer self. changed is called when Unreached or Fault have another answer, and
@@ -95,6 +97,9 @@ func (p *Prober) Reaches(peer string) bool { return !slices.Contains(p.Unreached
 
 // LosesLarge tells whether a peer is among Unreached because its link drops large packets.
 func (p *Prober) LosesLarge(peer string) bool { return slices.Contains(p.verdict.Load().narrow, peer) }
+
+// PassesSmall tells whether a link of Unreached loses no small packets. Its MTU has probably shrunk, and is measured anew.
+func (p *Prober) PassesSmall() bool { return p.verdict.Load().passable }
 
 // Fault says why this peer does not forward its pods' packets; nil while it does.
 func (p *Prober) Fault() error {
@@ -170,7 +175,7 @@ func (p *Prober) receive(round int, from netip.Addr, data []byte) {
 		t.Answer(binary.BigEndian.Uint64(data[1:]))
 		t.small = 0
 	case data[0] == kindSmall:
-		t.small++
+		t.small, t.smallOut = t.small+1, t.smallOut-1
 	case data[0] == kindReport:
 		t.unreached, t.reported = strings.Fields(string(data[1:])), round
 	}
@@ -186,6 +191,7 @@ func (p *Prober) judge(round int) time.Duration {
 			v.losing, v.broken = t.Lost(1) > 0, unreached
 		} else if others = append(others, t.name); unreached {
 			v.unreached = append(v.unreached, t.name)
+			v.passable = v.passable || t.machine.IsValid() && t.smallOut <= 1
 			if t.small >= smallOnly {
 				v.narrow = append(v.narrow, t.name)
 			}
@@ -242,6 +248,9 @@ func (p *Prober) send(round int, pod *probePod) (err error) {
 		}
 		if t.machine.IsValid() && !p.Reaches(t.name) {
 			err = errors.Join(err, pod.send(at, firstMirrorPort+round%mirrorPorts, []byte{kindSmall}))
+			t.smallOut++
+		} else {
+			t.smallOut = 0
 		}
 		if t.name != p.self && round < p.reportUntil {
 			err = errors.Join(err, pod.send(at, probePort, append([]byte{kindReport}, unreached...)))

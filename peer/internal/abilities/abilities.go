@@ -111,6 +111,9 @@ func (p Peer) probeNetwork() fitness.Finding {
 		f.Cause = err.Error()
 	} else if len(p.Serving().Prober.Unreached()) > 1 && !slices.ContainsFunc(p.Roster.Living(), p.Serving().Prober.Reaches) {
 		f.Cause = "the packets of its pods reach no other peer"
+		if p.Serving().Prober.PassesSmall() {
+			f.Cause, f.Patience = "only small packets of its pods reach other peers", fitness.Grace
+		}
 	}
 	return f
 }
