@@ -28,9 +28,14 @@ func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
 	start := func(ctx context.Context, host string) error { return shared.Start(ctx, host) }
 	shows := func(host, line string, want ...string) {
 		t.Helper()
-		began := time.Now()
-		labtest.Shows(t, shared.Lab, patience, host, line, want...)
-		t.Logf("%.1f s: %s", time.Since(began).Seconds(), line)
+		took := eventually(t, patience, func() error {
+			out, err := shared.Run(t.Context(), host, "sh", "-c", line)
+			if err == nil && slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(out, s) }) {
+				err = fmt.Errorf("on %s, %s printed %q, want %q", host, line, out, want)
+			}
+			return err
+		})
+		t.Logf("%.1f s: %s", took.Seconds(), line)
 	}
 	const inPod = "rookery -n hello exec ledger-0 -- "
 	shared.Must(t, "h1", "rookery", "image", "load", filepath.Join(shared.Bin, "busybox.tar"))
@@ -44,7 +49,7 @@ func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
 
 	drain := "rookery drain " + strings.Join(off, " ") + " --ignore-daemonsets --delete-emptydir-data --force"
 	shows(left, drain+" --dry-run=client 2>&1", "leaves "+left+" without a quorum")
-	t.Log(shared.Sh(t, leader, drain+" --off 2>&1"))
+	t.Log(shared.Sh(t, leader, drain+" --off"))
 	do(shared.Crash, off...)
 	shows(left, inPod+"sh -c 'echo alone >>/data/note'")
 	shows(left, "rookery status --check", off[0]+" is switched off on purpose", "While 2 machines are off")
