@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
 // Announce keeps this peer's own record as self says, writing only when
-// something differs: after DHCP gave another address, or an upgrade another version. It looks when
-// wake fires and, while the store refuses (no quorum), again with backoff. It blocks until
+// something differs: after DHCP gave another address, or an upgrade another version, or a boot. It looks when
+// wake fires and, while the store refuses, again with backoff; each second without a quorum. It blocks until
 // ctx ends, or returns [ErrRemoved] or [ErrNameTaken], which only a human can cure.
 func (r *Registry) Announce(ctx context.Context, self func() Peer, wake <-chan struct{}, log *slog.Logger) error {
 	var pause time.Duration
@@ -22,6 +23,8 @@ func (r *Registry) Announce(ctx context.Context, self func() Peer, wake <-chan s
 			return nil
 		case errors.Is(err, ErrRemoved), errors.Is(err, ErrNameTaken):
 			return err
+		case pause > 0 && errors.As(err, new(*raftstore.NoQuorumError)):
+			retry = time.After(time.Second) // nothing wakes it at an election, and a new boot has to be known soon
 		case err != nil:
 			pause = backoff.Next(pause, time.Second, 30*time.Second)
 			log.Warn("peer record is not up to date", "err", err, "retry", pause)

@@ -71,6 +71,7 @@ func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
 
 	// An ordinary shutdown takes no vote: the two that stopped first start the site.
 	do(shared.Poweroff, off[0])
+	shows(off[1], "rookery peers", "dead", "leader")
 	shows(off[1], "rookery down 2>&1", "leaves "+left+" without a quorum")
 	do(shared.Poweroff, off[1], left)
 	do(start, off...)
