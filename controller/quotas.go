@@ -113,7 +113,7 @@ type alwaysSynced struct{ cache.Controller }
 
 func (alwaysSynced) HasSynced() bool { return true }
 
-// chargedLister leaves out the pods that are [podoptions.Lost], which would use up the quota of their replacements.
+// chargedLister leaves out the pods that are [uncharged], which would use up the quota of their replacements.
 type chargedLister struct{ cache.GenericLister }
 
 func (l chargedLister) ByNamespace(namespace string) cache.GenericNamespaceLister {
@@ -124,12 +124,17 @@ type chargedNamespace struct{ cache.GenericNamespaceLister }
 
 func (l chargedNamespace) List(selector labels.Selector) ([]runtime.Object, error) {
 	all, err := l.GenericNamespaceLister.List(selector)
-	return slices.DeleteFunc(all, func(obj runtime.Object) bool { return isLostPod(obj) }), err
+	return slices.DeleteFunc(all, func(obj runtime.Object) bool { return uncharged(obj) }), err
 }
 
 // changesUsage tells the updates after which a quota is counted again.
 func changesUsage(resource schema.GroupVersionResource, old, now any) bool {
-	return isLostPod(old) != isLostPod(now) || quotainstall.DefaultUpdateFilter()(resource, old, now)
+	return uncharged(old) != uncharged(now) || quotainstall.DefaultUpdateFilter()(resource, old, now)
+}
+
+// uncharged tells a lost pod that has run. Replacements that name the dead peer are lost too, and have to stay bounded.
+func uncharged(obj any) bool {
+	return isLostPod(obj) && obj.(*corev1.Pod).Status.Phase != corev1.PodPending
 }
 
 func isLostPod(obj any) bool {
