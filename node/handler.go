@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -95,6 +96,9 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 	return stream.Container{
 		ID: actual.ID, Running: actual.State == runtime.Running, TTY: c.TTY, Stdin: c.Stdin,
 		Exec: func(command []string) (runtime.ExecOptions, error) {
+			if s.a.cfg.paused(of, time.Now()) {
+				return runtime.ExecOptions{}, fmt.Errorf("pod %s is paused until its peer has a quorum again: see `rookery status`", pod)
+			}
 			run, err := spec.Exec(of, c, command)
 			if err == nil && len(run.Command) < len(command) && run.Command[0] == carried.FileTools { // only with options
 				run.Program = s.a.cfg.FileTools

@@ -55,7 +55,7 @@ func (p *Peer) composeStatus() error {
 		Store: p.store, Roster: p.roster, Gossip: p.members, Network: p.network, Agent: p.agent.Agent,
 		Objects: objects, Informers: p.api.Informers(), Log: p.log,
 		Parts: collect.Parts{
-			Alive: p.live.Alive, Backend: p.registry.Backend, Ping: cfg.Engine.Ping,
+			Alive: p.live.Pods().Alive, Backend: p.registry.Backend, Ping: cfg.Engine.Ping,
 			// A pod that has just come only waits for the first answer.
 			Fenced:   func() bool { return p.holder.Lost() && p.holder.Err() != nil },
 			Unrouted: p.routes.Unrouted, Refusals: p.api.Refusals, Faults: p.faults.List, Served: p.proxy.Served,

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/published"
 )
@@ -46,6 +47,8 @@ type Container struct {
 	// Ports are filled in by [Project.Containers] only.
 	Ports  []Port
 	OneOff bool
+	// Fenced: its peer has no lease, and has paused it.
+	Fenced bool
 
 	pod *v1.Pod
 	// final: it has exited for good. output is that of the check that made it unhealthy.
@@ -110,7 +113,7 @@ func (c *Container) readPod(pod *v1.Pod) {
 	c.final, c.output = state.Final, state.Output
 	status := statusOf(pod, c.Container)
 	_, c.ID, _ = strings.Cut(status.ContainerID, "://")
-	c.ImageID = status.ImageID
+	c.ImageID, c.Fenced = status.ImageID, health.Reason(pod.Status.Reason) == health.Fenced
 	if c.State == Created {
 		c.Reason = obstacleOf(pod, c.Container).text
 	}

@@ -123,6 +123,8 @@ func addressOf(p deploy.Port) string {
 func status(c deploy.Container, now time.Time) string {
 	since := units.HumanDuration(now.Sub(c.Since))
 	switch {
+	case c.State == deploy.Running && c.Fenced:
+		return fmt.Sprintf("Up %s (Paused)", since)
 	case c.State == deploy.Running && c.Health == "starting":
 		return fmt.Sprintf("Up %s (health: starting)", since)
 	case c.State == deploy.Running && c.Health != "":

@@ -126,6 +126,7 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 	if found = append(found, volumes...); quorum && err == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
+		status.WhileRestarting(found, f.Status.Peers)
 		found = status.WhileOff(found, f.Status.Peers)
 		found = status.Incidents(found, f.Status.Peers, objects, c.working.WithCopies(h.Copies))
 	} else if !quorum {
