@@ -31,6 +31,9 @@ const (
 	PlannedRestarts = 7
 )
 
+// PredatesRestarts tells whether a peer, as the leader, would replace the pods of a restart after an ordinary lease.
+func (p Peer) PredatesRestarts() bool { return !p.Witness && p.Forms < PlannedRestarts }
+
 // formsKey has the number of the newest form that is, or is about to be, written.
 const formsKey = "/rookery/forms"
 

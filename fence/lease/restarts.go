@@ -63,10 +63,8 @@ func (r ownRestart) Begin(ctx context.Context, long bool) (granted bool, err err
 	if err != nil || len(peers) < 2 {
 		return false, err
 	}
-	// A leader of an earlier version would replace the pods after an ordinary lease.
-	older := slices.ContainsFunc(peers, func(p cluster.Peer) bool { return !p.Witness && p.Forms < cluster.PlannedRestarts })
 	op := raftstore.Op{Key: restartsPrefix + r.Self, Kind: raftstore.Put, Value: []byte(ordinaryLease)} // unless there is one
-	if granted = long && !older; granted {
+	if granted = long && !slices.ContainsFunc(peers, cluster.Peer.PredatesRestarts); granted {
 		op.If, op.Value = raftstore.Any, []byte(longLease)
 	}
 	_, err = r.Restarts.Store.Txn(ctx, raftstore.Txn{op})

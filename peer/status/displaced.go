@@ -20,7 +20,7 @@ const (
 	running  = "running"
 	starting = "not ready"
 	stranded = "still on a failed machine" // where it may run or not
-	fenced   = "stopped until the quorum is back, so as not to run twice"
+	fenced   = "paused until the quorum is back, so as not to run twice"
 	stopped  = "not running"
 )
 

@@ -118,7 +118,7 @@ func TestStandstill(t *testing.T) {
 	found := Facts{Status: s}.quorum()
 	Standstill(found, s, placed(t, "blog@h3 notes@h2 web@h2"), func(pod *corev1.Pod) bool { return pod.UID != "web@h2" })
 	const want = "h1 and h3 do not answer, so there is no quorum and nothing can be changed. 1 of 3 applications runs; " +
-		"notes is stopped until the quorum is back, so as not to run twice; blog is still on a failed machine."
+		"notes is paused until the quorum is back, so as not to run twice; blog is still on a failed machine."
 	if found[0].Story != want {
 		t.Error(found[0].Story)
 	}

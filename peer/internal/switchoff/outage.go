@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/drain"
 	"github.com/rundigitalplatform/rookery/internal/placement/inventory"
 	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
@@ -51,8 +52,14 @@ func (s Site) outage(ctx context.Context, names []string, cordoned bool) (o admi
 		}
 	}
 	if len(fenced) > 0 {
-		o.Fenced = fmt.Sprintf("These pods are paused unless the daemon is back within 90 s: %s. To move them first: "+
-			"`rookery drain %s --ignore-daemonsets`.", few(fenced), strings.Join(names, " "))
+		within := "90 s"
+		if records, err := s.Registry.Peers(); err != nil {
+			return o, err
+		} else if slices.ContainsFunc(records, cluster.Peer.PredatesRestarts) {
+			within = "10 s (90 s once all peers are upgraded)"
+		}
+		o.Fenced = fmt.Sprintf("These pods are paused unless the daemon is back within %s: %s. To move them first: "+
+			"`rookery drain %s --ignore-daemonsets`.", within, few(fenced), strings.Join(names, " "))
 	}
 	o.Quorum = lostQuorum(peers, going, pauses)
 	o.Pauses = pauses && o.Quorum != ""
