@@ -177,7 +177,7 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 		return "", nil
 	case "probed":
 		firewalled, _ := h.prober.Firewalled(context.Background())
-		if slices.ContainsFunc(h.prober.Unreached(), h.prober.LosesLarge) {
+		if slices.ContainsFunc(h.prober.Unreached(), h.prober.LosesLarge) && h.prober.PassesSmall() {
 			firewalled += "MTU"
 		}
 		return fmt.Sprint(h.prober.Unreached(), h.prober.Fault(), firewalled), nil
