@@ -24,7 +24,7 @@ func TestProblems(t *testing.T) {
 	}{
 		{"healthy", func(*Facts) {}, nil},
 		{"no quorum", func(f *Facts) { f.Status.Quorum = false }, []string{"there is no quorum"}},
-		{"stopped pods", func(f *Facts) { f.Fenced = true }, []string{"pods that must not run twice are stopped on a"}},
+		{"stopped pods", func(f *Facts) { f.Fenced = true }, []string{"pods that must not run twice are paused or stopped on a"}},
 		{"a peer is dead", func(f *Facts) { f.Status.Peers[1].State = admin.Dead; delete(f.Others, "b") }, []string{"peer b (192.0.2.2) does not answer"}},
 		{"a peer answers badly", func(f *Facts) { f.Status.Peers[1].State = admin.Suspect }, []string{"peer b answers only intermittently"}},
 		{"a full disk", func(f *Facts) { f.Status.Peers[1].DiskFull = true }, []string{"the disk of peer b, which has its data directory, is nearly full: it hands over leadership"}},
