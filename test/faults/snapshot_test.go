@@ -100,7 +100,7 @@ func TestSnapshots(t *testing.T) {
 		if copy == "" {
 			return errors.New("no peer is to have a copy")
 		}
-		if out, err := shared.Run(t.Context(), copy, "ls", filepath.Join(shared.HostDir(copy), "rookery/volumes/replicated/pool", content.Name)); err != nil || strings.TrimSpace(out) != content.Annotations["rookery.io/volume-from"] {
+		if out, err := shared.Run(t.Context(), copy, "ls", "--ignore=staging-*", filepath.Join(shared.HostDir(copy), "rookery/volumes/replicated/pool", content.Name)); err != nil || strings.TrimSpace(out) != content.Annotations["rookery.io/volume-from"] {
 			return fmt.Errorf("%s has no copy: %q, %v", copy, out, err)
 		}
 		return nil
