@@ -24,7 +24,11 @@ spec:
   template:
     metadata: {labels: {app: writer}}
     spec:
-      containers: [{name: c, image: "localhost/busybox:1", command: [sleep, "86399"], volumeMounts: [{name: v, mountPath: /data}]}]
+      containers:
+      - name: c
+        image: localhost/busybox:1
+        command: [sh, -c, "while sleep 0.1; do echo >>/data/beats; done"]
+        volumeMounts: [{name: v, mountPath: /data}]
       volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]
 `
 
@@ -54,12 +58,13 @@ func TestAThirdPeerJoinsUnderARunningPod(t *testing.T) {
 
 	lost := strings.TrimSpace(c.Sh(t, "h1", "rookery get pods -o jsonpath={.items[0].spec.nodeName}"))
 	other := map[string]string{"h1": "h2", "h2": "h1"}[lost]
-	writes := func(host string) bool {
-		_, err := c.Run(t.Context(), host, "sh", "-c", `cat /proc/[0-9]*/cmdline | tr '\0' ' ' | grep -q 'sleep 8639[9]'`)
-		return err == nil
+	writes := func(host string) bool { // the process of a paused pod is still there
+		_, err := c.Run(t.Context(), host, "sh", "-ec", `file=$(ls /proc/$(pgrep -o -f '/data/beat[s]')/root/data/beat?)
+			was=$(stat -c %s $file); sleep 2; test $(stat -c %s $file) -gt $was`)
+		return err		return err == nil
 	}
 	if !writes(lost) {
-		t.Fatalf("the pod's process is not found on %s", lost)
+		t.Fatalf("the pod does not write on %s", lost)
 	}
 	if err := c.Cut(t.Context(), lost); err != nil {
 		t.Fatal(err)
