@@ -61,7 +61,7 @@ func TestAThirdPeerJoinsUnderARunningPod(t *testing.T) {
 	writes := func(host string) bool { // the process of a paused pod is still there
 		_, err := c.Run(t.Context(), host, "sh", "-ec", `file=$(ls /proc/$(pgrep -o -f '/data/beat[s]')/root/data/beat?)
 			was=$(stat -c %s $file); sleep 2; test $(stat -c %s $file) -gt $was`)
-		return err		return err == nil
+		return err == nil
 	}
 	if !writes(lost) {
 		t.Fatalf("the pod does not write on %s", lost)
