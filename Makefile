@@ -343,12 +343,14 @@ month: build bin/gotestsum bin/systems/docker bin/month.tar
 
 # The console's types and linter, and that the vendored libraries are those of the lock file.
 .PHONY: check-console
-check-console: deps-go console/node_modules/.package-lock.json
-	cd console && node_modules/.bin/tsc && node_modules/.bin/eslint --max-warnings 0 .
+check-console: deps-go lint-console
 	@before=$$(sha256sum third_party/npm/*) && $(MAKE) -s npm && diff <(echo "$$before") <(sha256sum third_party/npm/*) || \
 	  { echo 'third_party/npm was not current: commit what `make npm` writes' >&2; exit 1; }
 
-.PHONY: check-go
+lint-console: console/node_modules/.package-lock.json
+	cd console && node_modules/.bin/tsc && node_modules/.bin/eslint --max-warnings 0 .
+
+.PHONY: check-go lint-console
 check: check-console check-go
 
 check-go: deps-go
