@@ -62,6 +62,10 @@
 # Ports of NodePort Services; the same on every peer.
 #node-ports: 30000-32767
 
+# A free address of the LAN, outside what DHCP gives out, at which the site answers whichever peers are up: published
+# ports, Ingresses, LAN DNS, the console and the API. IPv4, IPv6, or one of each. Default: none.
+#site-address: 192.168.1.5
+
 # Free addresses of the LAN for Services of type LoadBalancer: ranges, networks or single
 # addresses, outside what DHCP gives out; the same on every peer. One peer answers for each
 # (ARP), another takes over when it dies. Default: none, such Services get no address.

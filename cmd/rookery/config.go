@@ -34,6 +34,7 @@ type config struct {
 	Witness bool
 	clusterConfig
 	NodePorts      string
+	SiteAddress    []string // at most one of each IP family
 	LoadBalancer   []string // ranges of addresses
 	PodmanSocket   string
 	Names          namesConfig
@@ -174,6 +175,8 @@ func (c *config) joinFlags(f *pflag.FlagSet) {
 }
 
 func (c *config) serviceFlags(f *pflag.FlagSet) {
+	f.StringSliceVar(&c.SiteAddress, "site-address", nil, "a free address of the LAN at which the site answers, "+
+		"whichever peers are up: IPv4, IPv6, or one of each")
 	f.StringVar(&c.NodePorts, "node-ports", "30000-32767", "ports of NodePort Services")
 	f.StringSliceVar(&c.LoadBalancer, "load-balancer-addresses", nil, "free addresses of the LAN for Services of type "+
 		"LoadBalancer, IPv4 or IPv6: FIRST-LAST, a network or one address; the same on every peer")
