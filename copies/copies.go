@@ -77,6 +77,8 @@ type Config struct {
 	// Bound are the volumes that are bind-mounted on this machine, also by an earlier process. They stay here as for a
 	// [Copier.Mount], and one may be added only during that. It must not block. nil: there are none.
 	Bound func() []string
+	// Vacate is this peer's answer to [Copier.Vacate]; nil: it waits for nothing.
+	Vacate func(claims []string) (waits string)
 }
 
 // User is a pod that uses claims.

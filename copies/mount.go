@@ -68,6 +68,19 @@ func (c *Copier) Standing(name string) (whole, awaited, pods bool) {
 	return !awaited || lifecycle.Readable(v, name) == nil, awaited, pods
 }
 
+// Vacate has a peer take the bind mounts of some claims, each NAMESPACE/NAME, from the programs of its machine. It returns
+// what that waits for, in the user's words; "": it is done.
+func (c *Copier) Vacate(ctx context.Context, peer string, claims []string) (waits string, err error) {
+	if peer != c.cfg.Peer {
+		if err = c.remote.call(ctx, peer, "vacate", claims, &waits); unknown(err) { // such a version has no bind mounts
+			return "", nil
+		}
+	} else if c.cfg.Vacate != nil {
+		waits = c.cfg.Vacate(claims)
+	}
+	return waits, err
+}
+
 // Exclusively calls do while no pod is admitted to a volume. Unlike [Copier.Hold], it does not need the disk.
 func (c *Copier) Exclusively(ctx context.Context, name string, do func() error) error {
 	if err := c.await(ctx, func() (bool, error) { return c.work.take(diskSlots(name)), nil }); err != nil {

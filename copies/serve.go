@@ -41,6 +41,9 @@ func (c *Copier) Handler() http.Handler {
 	handle("POST", "scrub", func(_ http.ResponseWriter, r *http.Request, _ string) (any, error) {
 		return c.Scrub(r.Context(), c.cfg.Peer, r.URL.Query()["volume"]...)
 	})
+	handle("POST", "vacate", asked(func(ctx context.Context, claims []string) (any, error) {
+		return c.Vacate(ctx, c.cfg.Peer, claims)
+	}))
 	handle("POST", "blocks", asked(c.scrubs.donate))
 	handle("GET", "{name}/snapshots", func(_ http.ResponseWriter, _ *http.Request, name string) (any, error) {
 		return c.receiver.snapshotsHere(name)

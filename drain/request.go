@@ -36,7 +36,8 @@ type Request struct {
 	Cancelled bool `json:"cancelled,omitempty"`
 	// Accepted: a leader has seen it. One of an older version does not.
 	Accepted bool `json:"accepted,omitempty"`
-	// Refused says why the last eviction of a pod has failed, or was put off. It is tried again.
+	// Refused says why the last eviction of a pod has failed, or was put off. It is tried again. A volume without pods
+	// is listed if it waits for a program.
 	Refused map[types.UID]string `json:"refused,omitempty"`
 }
 

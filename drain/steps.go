@@ -80,6 +80,7 @@ func (s steps) advance(ctx context.Context, run *executor.Run) error {
 		}
 	}
 	copying, failures := s.scope.copyAhead(ctx, run, state, unhindered(request.Pods, refused), refused)
+	s.vacate(ctx, run, request, state, refused)
 	step := operation.Commit
 	if len(copying) > 0 {
 		step = operation.CopyAhead
@@ -135,6 +136,31 @@ func (s steps) claims(run *executor.Run, request *Request, state State) (free []
 	return free, locked
 }
 
+// vacate adds to refused the pods, and the volumes without any, whose live folders have open files.
+func (s steps) vacate(ctx context.Context, run *executor.Run, request *Request, state State, refused map[types.UID]string) {
+	groups := s.scope.groups(state, unhindered(request.Pods, refused))
+	for _, pv := range pointers(state.Volumes) {
+		if s.scope.Has(pv) && volume.Kind(pv) == volume.KindReplicated && len(usersAtHome(pv, state.Pods)) == 0 {
+			groups = append(groups, group{volumes: []*v1.PersistentVolume{pv}})
+		}
+	}
+	for _, g := range groups {
+		var claims []string
+		for _, pv := range g.volumes {
+			claims = append(claims, volume.RecordOf(pv, nil).Claim)
+		}
+		err := run.Vacate(ctx, claims...)
+		if err == nil {
+			continue
+		} else if len(g.pods) == 0 {
+			refused[g.volumes[0].UID] = refusalOf(err)
+		}
+		for _, pod := range g.pods {
+			refused[pod.UID] = refusalOf(err)
+		}
+	}
+}
+
 // judge ends a drain when nothing more leaves by itself: on a node that is away, once all pods are evicted.
 func (s steps) judge(run *executor.Run, report Report, copying []types.UID, ready bool) error {
 	var hindrances []string
@@ -153,7 +179,7 @@ func (s steps) judge(run *executor.Run, report Report, copying []types.UID, read
 		evicted = evicted && (pod.Terminating || pod.Outlook != Leaves)
 	}
 	for _, v := range report.Volumes {
-		if v.Outlook == Stuck {
+		if v.Outlook != Stays && v.Why != "" {
 			hindrances = append(hindrances, v.Title()+": "+v.Why)
 		}
 	}

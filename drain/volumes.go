@@ -53,7 +53,7 @@ type Volume struct {
 	Claim   string  `json:"claim,omitempty"` // NAMESPACE/NAME
 	Node    string  `json:"node"`
 	Outlook Outlook `json:"outlook"`
-	Why     string  `json:"why,omitempty"` // it stays or is stuck, and what to do
+	Why     string  `json:"why,omitempty"` // it stays, is stuck or waits, and what to do
 }
 
 // Title names the volume for people.
@@ -87,7 +87,7 @@ func (s Scope) Has(pv *v1.PersistentVolume) bool {
 	return slices.Contains(s.Nodes, volume.Home(pv)) && pv.Annotations[volume.AwaitsAnnotation] == ""
 }
 
-// judge says what becomes of a volume on a drained node, and why if it does not leave.
+// judge says what becomes of a volume on a drained node, and why if it does not leave, or waits.
 func (s Scope) judge(pv *v1.PersistentVolume, state State) (Outlook, string) {
 	home := volume.Home(pv)
 	if volume.Kind(pv) != volume.KindReplicated {
@@ -111,7 +111,8 @@ func (s Scope) judge(pv *v1.PersistentVolume, state State) (Outlook, string) {
 	case !slices.ContainsFunc(state.Nodes, s.takesOver):
 		return Stuck, "no other node is Ready and schedulable: uncordon, start or add one, and drain again" + s.IfAlone
 	}
-	return Leaves, ""
+	request, _ := Recorded(&state.Nodes[at])
+	return Leaves, request.Refused[pv.UID]
 }
 
 // lacksPool says that the nodes which could take over cannot get a volume for lack of its pool; "": that is not so.

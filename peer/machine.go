@@ -134,7 +134,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	})
 	p.locks = runner.NewStore(p.store, self.Name)
 	p.volumes, err = volumes.New(volumes.Config{
-		Self: self.Name, Dir: filepath.Join(cfg.DataDir, "volumes"), Operations: p.locks,
+		Self: self.Name, Dir: filepath.Join(cfg.DataDir, "volumes"), Operations: p.locks, Locked: p.locks.Locked,
 		SiteRestic: p.backupSite.Restic, ResticDir: resticDir,
 		CopyLimit: cfg.CopyLimit, Eviction: cfg.Pods.Resources.Eviction, Freezer: cfg.Engine.Freezer,
 		Checkpoints: checkpointsIn(p.store),
@@ -148,6 +148,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	if err != nil {
 		return err
 	}
+	p.locks.Vacate = p.volumes.Vacate
 	p.folders = folders.New(folders.Config{
 		Self: self.Name, Machine: folder.Machine(cfg.DataDir), Client: p.volumes.Client, Snapshots: p.volumes.Snapshots,
 		Informers: core, Sync: p.store.Sync, Files: p.volumes.Mounts, Program: cfg.Mount, Kubeconfig: p.id.KubeconfigPath(),
@@ -249,7 +250,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 	}
 	p.authorities.OnChange(p.agent.RenewTokens) // those of pods are to end with the CA before
 	p.shutdown = shutdown.New(shutdown.Config{
-		Departed: p.volumes.Binder.Depart,
+		Departed: func(ctx context.Context) { p.volumes.Binder.Depart(ctx, p.shutdown.PowersOff()) },
 		Self:     self.Name, Copies: p.volumes.Copier, Log: p.log,
 		MachineStops: cfg.MachineStops, EndPods: cfg.EndPods, Stopped: cfg.Stopped,
 		Pods: departure.New(departure.Config{

@@ -67,7 +67,7 @@ type undo struct {
 func (u undo) plan() executor.Plan {
 	return executor.Plan{
 		API: u.API, HandlesCancel: true, Retries: true, Lock: u.awaitAnswer,
-		StopPods: u.whileRestoring(u.stopPods), Commit: u.whileRestoring(u.goBack), Release: u.hold,
+		StopPods: u.whileRestoring(u.quiesce), Commit: u.whileRestoring(u.goBack), Release: u.hold,
 	}
 }
 
@@ -112,6 +112,20 @@ func (u undo) mirror(ctx context.Context, err error) error {
 	}
 	unwritten := u.write(ctx, u.cp, func(status *checkpoint.Status) { status.Message = err.Error() })
 	return cmp.Or(unwritten, executor.NotNow("%v", err))
+}
+
+// quiesce stops the pods once no program has a file open in their live folders.
+func (u undo) quiesce(ctx context.Context, run *executor.Run) error {
+	targets, err := u.targets(ctx, u.cp)
+	if err == nil {
+		err = rewind.Vacate(ctx, run, targets)
+	} else if errors.As(err, new(*executor.Obstacle)) { // goBack waits for that, with the failed version stopped
+		err = nil
+	}
+	if err != nil {
+		return err
+	}
+	return u.stopPods(ctx, run)
 }
 
 // goBack has the volumes go back, and holds them.

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/drain"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -118,9 +119,12 @@ func (d *volumeDrain) report(all []drain.Volume, state drain.State) (waits bool)
 			continue
 		}
 		waits = true
-		if _, known := d.awaited[r.Name]; !known {
-			d.awaited[r.Name] = r
+		before, known := d.awaited[r.Name]
+		if d.awaited[r.Name] = r; !known {
 			d.say("waiting for the %s to leave %s", r.Title(), r.Node)
+		}
+		if r.Why != "" && r.Why != before.Why {
+			d.say("the %s waits: %s", r.Title(), printable.Line(r.Why))
 		}
 	}
 	if waits && time.Since(d.lastWord) >= drainReminder {

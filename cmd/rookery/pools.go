@@ -90,6 +90,8 @@ func describeMove(from inventory.Pool, m inventory.PoolMove) string {
 	what := cmp.Or(m.Claim, m.Name)
 	if m.Stuck != "" {
 		return fmt.Sprintf("%s cannot move to pool %s on %s: %s", what, m.To, from.Peer, cli.Printable(m.Stuck))
+	} else if m.Waiting != "" {
+		return fmt.Sprintf("%s waits to move to pool %s: %s.", what, m.To, cli.Printable(m.Waiting))
 	}
 	return fmt.Sprintf("%s is moving from pool %s to %s on %s.", what, from.Name, m.To, from.Peer)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -82,8 +83,10 @@ func moveToPool(c *cobra.Command, namespace, claim, pool string, wait bool) erro
 	return awaitPool(c, client, namespace, claim, pool)
 }
 
-// awaitPool follows the moves of a volume that asks for a pool, or prefers it.
+// awaitPool follows the moves of a volume that asks for a pool, or prefers it. An interruption calls off a move that waits
+// for a program, which would otherwise restart the pods at any later time.
 func awaitPool(c *cobra.Command, client volumeClient, namespace, claim, pool string) error {
+	var name, waitsIn string // the PersistentVolume, and the pool that it has while it waits
 	err := followMoves(c, client.Client, func(all []inventory.Pool) (left []inventory.Pool, done bool, err error) {
 		pv, err := claims.Volume(c.Context(), client.api, namespace, claim)
 		if err != nil {
@@ -91,16 +94,28 @@ func awaitPool(c *cobra.Command, client volumeClient, namespace, claim, pool str
 		} else if asked := cmp.Or(volume.PreferredPool(pv), volume.Pool(pv)); asked != pool {
 			return nil, true, fmt.Errorf("the move was cancelled, or somebody has asked for pool %s meanwhile", asked)
 		}
+		name, waitsIn = pv.Name, ""
 		for _, p := range all {
 			p.Moves = slices.DeleteFunc(p.Moves, func(m inventory.PoolMove) bool { return m.Name != volume.Name(pv) || m.To != pool })
 			if len(p.Moves) > 0 {
-				left = append(left, p)
+				if left = append(left, p); p.Moves[0].Waiting != "" {
+					waitsIn = p.Name
+				}
 			}
 		}
 		_, err = poolOf(all, volume.Home(pv), pool)
 		return left, len(left) == 0 && volume.InPool(pv) == pool, err
 	})
-	if err == nil {
+	if err != nil && c.Context().Err() != nil && waitsIn != "" {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), 10*time.Second)
+		defer cancel()
+		if _, failed := claims.Annotate(ctx, client.api, name, func(*v1.PersistentVolume) (claims.Annotations, error) {
+			return claims.Annotations{volume.PoolAnnotation: &waitsIn}, nil
+		}); failed != nil {
+			return errors.Join(err, fmt.Errorf("call the move off: %w", failed))
+		}
+		return fmt.Errorf("interrupted: the move was cancelled, and the volume stays in pool %s", waitsIn)
+	} else if err == nil {
 		_, err = fmt.Fprintf(c.OutOrStdout(), "The volume of claim %s is in pool %s.\n", claim, pool)
 	}
 	return err

@@ -140,6 +140,7 @@ func peerRoutes() []route {
 		{"POST " + v1 + "volumes/inventory", peers, quiet},
 		{"POST " + v1 + "volumes/capture", peers, quiet}, // the Checkpoint is in the log
 		{"POST " + v1 + "volumes/scrub", peers, quiet},
+		{"POST " + v1 + "volumes/vacate", peers, quiet},
 		{"POST " + v1 + "volumes/blocks", peers, quiet},
 		{"POST " + v1 + "volumes/discard", peers, audited},
 		{"GET " + v1 + "volumes/{name}/snapshots", peers, quiet},

@@ -48,6 +48,7 @@ type Config struct {
 type Sequence struct {
 	cfg                Config
 	stopped, departing atomic.Bool
+	powersOff          atomic.Bool
 }
 
 // LeavesPods tells whether [Sequence.Stop] was called, and the pods run on for the next daemon.
@@ -55,6 +56,9 @@ func (s *Sequence) LeavesPods() bool { return s.stopped.Load() && !s.departing.L
 
 // Begun tells whether the daemon or its machine is stopping.
 func (s *Sequence) Begun() bool { return s.stopped.Load() || s.departing.Load() }
+
+// PowersOff tells whether the pods end because the machine stops.
+func (s *Sequence) PowersOff() bool { return s.powersOff.Load() }
 
 func (s *Sequence) depart(ctx context.Context, ordinary, critical time.Duration) {
 	s.departing.Store(true)
@@ -74,12 +78,14 @@ func (s *Sequence) WatchLogind(ctx context.Context) error {
 		Connect: func(ctx context.Context) (*dbus.Conn, error) { return dbus.ConnectSystemBus(dbus.WithContext(ctx)) },
 		Stopping: func(ctx context.Context, within time.Duration) {
 			critical := within / 3 // as kubelet's documentation divides its example
+			s.powersOff.Store(true)
 			s.depart(ctx, within-critical, critical)
 			s.cfg.Copies.Flush(ctx) // what is left is done and told when the daemon is stopped
 			s.cfg.Pods.Finish(ctx)
 		},
 		CalledOff: func() {
 			s.departing.Store(false)
+			s.powersOff.Store(false)
 			s.cfg.Pods.CallOff()
 		},
 		Log: s.cfg.Log,
@@ -115,6 +121,7 @@ func (s *Sequence) endPods(ctx context.Context) time.Duration {
 	if s.cfg.MachineStops == nil || !s.cfg.MachineStops() {
 		return flushTime
 	}
+	s.powersOff.Store(true)
 	s.depart(ctx, ordinaryTime, criticalTime)
 	return stopTime - time.Since(began)
 }

@@ -35,6 +35,7 @@ type mover struct {
 	mu       sync.Mutex
 	setbacks map[pools.Move]setback
 	untidy   map[string]error // by pool
+	waiting  map[string]error // by volume: what holds up its move
 }
 
 // setback is why a move that is still due has failed.
@@ -132,6 +133,8 @@ func (m *mover) move(ctx context.Context, move pools.Move) error {
 	if err != nil {
 		return err
 	}
+	u.moving = moving
+	defer m.wait(move.Name, nil)
 	plan := executor.Plan{
 		API:       m.p.v.Client,
 		CopyAhead: func(ctx context.Context, _ *executor.Run) error { return moving.CopyAhead(ctx) },
@@ -152,6 +155,13 @@ func (m *mover) move(ctx context.Context, move pools.Move) error {
 		return errors.Join(err, m.withdraw(ctx, move))
 	}
 	return err
+}
+
+// wait notes what holds up the move that is under way; nil: nothing does.
+func (m *mover) wait(name string, why error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.waiting = map[string]error{name: why}
 }
 
 // withdraw has a volume ask for the pool that it is in, after a person has cancelled its move.
@@ -189,7 +199,9 @@ func (p *pooling) Describe() []inventory.Pool {
 				continue
 			}
 			told := inventory.PoolMove{Name: move.Name, To: move.To}
-			if err := p.mover.setbacks[move].err; err != nil {
+			if why := p.mover.waiting[move.Name]; why != nil {
+				told.Waiting = why.Error()
+			} else if err := p.mover.setbacks[move].err; err != nil {
 				told.Stuck = err.Error()
 			}
 			pool.Moves = append(pool.Moves, told)

@@ -23,6 +23,7 @@ const evictFor = time.Minute
 type users struct {
 	p           *pooling
 	name, claim string
+	moving      *pools.Moving
 	locked      bool     // the move has begun on the primary. That of a copy interrupts nothing, and takes no lock
 	old         []v1.Pod // had the files when the copy was ready; nil until then
 }
@@ -51,6 +52,11 @@ func (u *users) evictable() ([]*v1.Pod, error) {
 // stop evicts the pods, and waits until they have ended. Their successors wait for the files.
 func (u *users) stop(ctx context.Context, run *executor.Run) error {
 	if u.old == nil {
+		if err := u.vacate(ctx, run); err != nil {
+			return err
+		} else if err := u.moving.Reserve(ctx); err != nil {
+			return err
+		}
 		pods, err := u.evictable()
 		if len(pods) > 0 && !u.locked && u.p.isPrimary(u.name) {
 			return fmt.Errorf("%w: its copy has become the primary meanwhile", pools.ErrBusy)
@@ -83,7 +89,14 @@ func (u *users) stop(ctx context.Context, run *executor.Run) error {
 	}
 	if slices.Contains(u.p.v.Binder.Volumes(), u.name) { // its folder would go on writing to the former pool
 		u.p.v.Copier.Changed() // which wakes the binder
-		return executor.ErrPending
+		return cmp.Or(u.vacate(ctx, run), executor.ErrPending)
 	}
 	return nil
+}
+
+// vacate waits for the programs that have files open in the volume's live folder, and has `rookery pools` name them.
+func (u *users) vacate(ctx context.Context, run *executor.Run) error {
+	err := run.Vacate(ctx, u.claim)
+	u.p.mover.wait(u.name, err)
+	return err
 }

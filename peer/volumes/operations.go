@@ -2,12 +2,17 @@ package volumes
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -19,6 +24,32 @@ func (v *Volumes) execute(ctx context.Context, op operation.Operation, plan exec
 		return executor.Execute(ctx, executor.Unstored(io.Discard), plan)
 	}
 	return v.cfg.Operations.Do(ctx, v.log, op, plan)
+}
+
+func (v *Volumes) locked(claims ...string) bool {
+	return v.cfg.Locked != nil && v.cfg.Locked(claims...)
+}
+
+// Vacate is that of [executor.Journal]. It asks the living peers that have a folder of one of the claims.
+func (v *Volumes) Vacate(ctx context.Context, claims []string) (waits string, err error) {
+	cached, asked := v.cfg.API.Informers().Core().V1().PersistentVolumeClaims().Lister(), map[string]bool{}
+	for _, key := range claims {
+		namespace, name := claimref.Split(key, "")
+		if claim, err := cached.PersistentVolumeClaims(namespace).Get(name); err == nil { // else it is gone
+			asked[folder.StatusOf(claim).Peer] = true
+		}
+	}
+	for _, peer := range slices.Sorted(maps.Keys(asked)) {
+		if peer != v.cfg.Self && !v.cfg.Peers()[peer].Alive {
+			continue
+		}
+		if waits, err = v.Copier.Vacate(ctx, peer, claims); err != nil {
+			return "", fmt.Errorf("ask %s for open files in live folders: %w", peer, err)
+		} else if waits != "" {
+			break
+		}
+	}
+	return waits, nil
 }
 
 // fill imports an archive into a volume of this peer. The files of a backup are a step of their restore, which has the

@@ -108,6 +108,8 @@ type Config struct {
 	FoldersDir string
 	// Operations lock the claim of an import or a move between pools; nil: nothing does.
 	Operations executor.Operations
+	// Locked tells whether an operation has one of some claims; nil: none ever has.
+	Locked func(claims ...string) bool
 }
 
 // Volumes are the parts that look after this machine's PersistentVolumes. The caller runs Copier, Keeper and the Run
@@ -161,7 +163,7 @@ func New(cfg Config) (*Volumes, error) {
 		Files: v.Files, Lease: cfg.Lease, Program: cfg.MountProgram, Endpoint: cfg.Remote.Endpoint, Log: v.log,
 		Spool: cfg.Dir, Room: v.uploadRoom, Peers: cfg.Peers,
 	})
-	if v.Binder, err = mounts.NewBinder(v.Mounts, cfg.FoldersDir, v.recorder()); err != nil {
+	if v.Binder, err = mounts.NewBinder(v.Mounts, cfg.FoldersDir, v.recorder(), v.locked); err != nil {
 		return nil, err
 	}
 	v.Keeper = keeper.New(keeper.Config{
@@ -204,7 +206,8 @@ func (v *Volumes) newCopier(kept snapshots.Interface) *copies.Copier {
 		Volumes: core.PersistentVolumes(), Claims: core.PersistentVolumeClaims(),
 		Dir: replicated, Ledger: filepath.Join(v.cfg.Dir, "ledger.json"), Local: v.pools.Local(), Freeze: v.freeze,
 		Pools: v.pools, Bound: func() []string { return v.Binder.Volumes() },
-		Users: v.claimUsers, Unleased: v.cfg.Unleased, Peers: v.cfg.Peers, Do: v.send, Limit: v.cfg.CopyLimit,
+		Vacate: func(claims []string) string { return v.Binder.Vacate(claims) },
+		Users:  v.claimUsers, Unleased: v.cfg.Unleased, Peers: v.cfg.Peers, Do: v.send, Limit: v.cfg.CopyLimit,
 
 		Store:     func() (volume.Snapshotter, error) { return v.pools.Replicated() },
 		Used:      v.pools.Used,

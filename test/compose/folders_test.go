@@ -192,20 +192,55 @@ $COMPOSE up -d 2>&1 | grep -c 'data is missing' || :; c up -d --folders=live; ap
 	r.practise(func(routine) {})
 }
 
-// On its volume's peer a folder is a directory. A move waits for an open file, and leaves a shell nothing to write to.
+// On its volume's peer a folder is a directory. A move waits for an open file while the services run, and
+// leaves a shell nothing to write to.
 func TestAMoveWaitsForAnOpenFile(t *testing.T) {
 	t.Parallel()
 	r := sleepers(t, "open")
-	r.write("compose.yaml", `services:
-  app: {image: "localhost/busybox:1", command: [sleep, infinity], stop_grace_period: 0s, volumes: ["./data:/data"]}`)
+	r.write("compose.yaml", writerFile)
+	r.prelude += openFilePrelude
 	r.habits = []habit{
-		{`c up -d; claim=open/$(rookery -n open get pvc -o jsonpath='{.items[0].metadata.name}')
-quietly rookery volumes move $claim h1; until test "$(stat -fc %T data)" = btrfs; do sleep 0.2; done
-exec 3>>data/first; touch said; rookery volumes move $claim h2 >said 2>&1 3>&- &
-cd data; until grep -q "bash ($$)" "$0/said"; do kill -0 $!; sleep 0.2 3>&-; done
-echo last >&3; exec 3>&-; wait $!; mkdir lost 2>/dev/null || echo refused; cd "$PWD"; cat first`, "refused first last"},
+		{`c up -d; quietly rookery volumes move ./data h1; bound; rookery volumes points ./data | grep -c snapshot/`, "1"},
+		{`before=$(pod); exec 3>>data/first; held rookery volumes move ./data h2
+rookery status 2>&1 | grep -c "bash ($$)" || :; test "$(pod)" = "$before"; bound
+cd data; echo last >&3; exec 3>&-; wait $!; mkdir lost 2>/dev/null || echo refused; cd "$PWD"; cat first`, "1 refused first last"},
 	}
-	r.practise(nil)
+	r.practise(func(routine) {})
+}
+
+// The service of writerFile keeps a file open too.
+const writerFile = `services:
+  app: {image: "localhost/busybox:1", command: [sh, -c, "exec sleep infinity >>/data/log"], stop_grace_period: 0s,
+    restart: always, volumes: ["./data:/data"]}`
+
+// held starts a command, and returns when that has named this shell. bound waits for the folder's bind mount.
+const openFilePrelude = `
+held() { : >said; "$@" >said 2>&1 3>&- & until grep -q "bash ($$)" said; do kill -0 $! || { cat said; false; }; sleep 0.2 3>&-; done; }
+bound() { until test "$(stat -fc %T data)" = btrfs; do sleep 0.2; done; }
+pod() { rookery -n "${0##*/}" get pods -o jsonpath='{.items[*].metadata.uid}{.items[*].metadata.deletionTimestamp}'; }`
+
+// Each planned operation names a program with an open file, stops nothing meanwhile, and can be interrupted.
+func TestOperationsWaitForAnOpenFile(t *testing.T) {
+	labtest.Soak(t)
+	r := sleepers(t, "waits")
+	r.write("compose.yaml", writerFile)
+	r.prelude += openFilePrelude + `
+interrupted() { before=$(pod); exec 3<data/first; held "$@"; kill $!; wait $! || echo interrupted
+  while rookery operations | grep -E 'running|cancelling' >/dev/null; do sleep 0.2; done; test "$(pod)" = "$before"; bound; cat <&3; }
+point() { rookery volumes points ./data | grep -o 'snapshot/[^ ]*' | sort | sed -n 1p; }`
+	const drain = "rookery drain h1 --ignore-daemonsets --delete-emptydir-data --force"
+	r.habits = []habit{
+		{`c up -d; quietly rookery volumes move ./data h1; bound; mkdir pool; quietly rookery pools add waits h1 "$PWD/pool"`, ""},
+		{`interrupted rookery volumes move ./data h2`, "interrupted first"},
+		{`interrupted rookery volumes move ./data --pool waits`, "interrupted first"},
+		{`interrupted rookery volumes restore ./data --from $(point) --yes`, "interrupted first"},
+		{`interrupted ` + drain + `; quietly rookery uncordon h1`, "interrupted first"},
+		{`rm data/first; exec 3>data/new; held rookery volumes restore ./data --from $(point) --yes
+exec 3>&-; wait $!; bound; cat data/first; test ! -e data/new`, "first"},
+		{`exec 3>>data/first; held rookery volumes move ./data --pool waits; echo last >&3; exec 3>&-; wait $!; bound
+cat data/first; quietly rookery pools remove waits h1 --yes`, "first last"},
+	}
+	r.practise(func(r routine) { r.settle(false) })
 }
 
 func TestFolderHabitsWithFaults(t *testing.T) {

@@ -171,4 +171,6 @@ type PoolMove struct {
 	Claim string `json:"claim,omitempty"` // NAMESPACE/NAME
 	To    string `json:"to"`
 	Stuck string `json:"stuck,omitempty"` // why the last attempt has failed
+	// Waiting is what holds it up, while its pods keep running.
+	Waiting string `json:"waiting,omitempty"`
 }

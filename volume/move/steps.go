@@ -10,11 +10,9 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
@@ -86,7 +84,9 @@ func (s *steps) catchUp(ctx context.Context, run *executor.Run) error {
 }
 
 func (s *steps) evict(ctx context.Context, run *executor.Run) error {
-	if _, err := s.remaining(ctx, run); err != nil { // a budget may refuse for long
+	if left, err := s.remaining(ctx, run); err != nil { // a budget may refuse for long
+		return err
+	} else if err := s.vacate(ctx, run, left); err != nil {
 		return err
 	}
 	if s.synced == nil {
@@ -111,8 +111,10 @@ func (s *steps) arrive(ctx context.Context, run *executor.Run) error {
 	if err := s.checkSuccessors(ctx, run); err != nil || s.needless {
 		return err
 	}
-	if left, err := s.remaining(ctx, run); err != nil || len(left) > 0 {
-		return cmp.Or(err, s.nameBlockers(ctx, run, left), executor.ErrPending)
+	if left, err := s.remaining(ctx, run); err != nil {
+		return err
+	} else if len(left) > 0 {
+		return cmp.Or(s.vacate(ctx, run, left), executor.ErrPending)
 	}
 	for _, key := range run.Claims() {
 		run.Say("The volume of claim %s is on %s now, with all that was written.", s.relative(key), s.To)
@@ -120,19 +122,13 @@ func (s *steps) arrive(ctx context.Context, run *executor.Run) error {
 	return nil
 }
 
-// nameBlockers tells of the programs that have files open in the volumes' live folders.
-func (s *steps) nameBlockers(ctx context.Context, run *executor.Run, volumes []claims.Claimed) error {
+// vacate waits for the programs that have files open in the volumes' live folders.
+func (s *steps) vacate(ctx context.Context, run *executor.Run, volumes []claims.Claimed) error {
+	var keys []string
 	for _, v := range volumes {
-		namespace, name := claimref.Split(v.Claim, s.Namespace)
-		claim, err := s.API.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{})
-		if err != nil {
-			return err
-		}
-		if f := folder.StatusOf(claim); f.Blockers != "" {
-			run.Say("Waiting for %s on %s to close its files in %s. It is terminated if it does not.", f.Blockers, f.Peer, f.Path)
-		}
+		keys = append(keys, claimref.Key(v.Claim, s.Namespace))
 	}
-	return nil
+	return run.Vacate(ctx, keys...)
 }
 
 func (s *steps) relative(claim string) string { return strings.TrimPrefix(claim, s.Namespace+"/") }

@@ -17,7 +17,6 @@ type Binder interface {
 	Show(e folder.Entry, changed func())
 	Hide(folder.Entry) error
 	Release(context.Context, folder.Entry) error
-	Blockers(folder.Entry) string
 }
 
 // showDirectly first has a keeper watch the folder: its volume may fail over while the daemon is dead.

@@ -93,7 +93,6 @@ func (m *Manager) endLoans(ctx context.Context, claim *v1.PersistentVolumeClaim)
 func (m *Manager) setStatus(claim *v1.PersistentVolumeClaim, r *record, answer func(*folder.Status)) {
 	status := folder.StatusOf(claim)
 	status.Peer, status.Path, status.State, status.Kept, status.Snapshot = m.cfg.Self, r.Path, r.state(), r.kept(), r.Snapshot
-	status.Blockers = m.cfg.Binder.Blockers(r.Entry)
 	if status.Waiting = ""; answer != nil {
 		answer(&status)
 	}

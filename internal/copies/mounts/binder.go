@@ -24,16 +24,19 @@ type Binder struct {
 	server  *Server
 	runDir  string
 	events  record.EventRecorder
+	locked  func(claims ...string) bool
 	revoker bindmount.Revoker
 
-	mu       sync.Mutex
-	folders  map[string]*binding // by NAMESPACE_CLAIM
-	departed time.Time
+	mu        sync.Mutex
+	folders   map[string]*binding // by NAMESPACE_CLAIM
+	departed  time.Time
+	powersOff bool // with that departure
 }
 
-// NewBinder adopts the mounts of an earlier daemon. The copier has to know of them before its first plan.
-func NewBinder(server *Server, runDir string, events record.EventRecorder) (*Binder, error) {
-	b := &Binder{server: server, runDir: runDir, events: events, folders: map[string]*binding{}}
+// NewBinder adopts the mounts of an earlier daemon. The copier has to know of them before its first plan. locked tells
+// whether an operation has one of some claims.
+func NewBinder(server *Server, runDir string, events record.EventRecorder, locked func(...string) bool) (*Binder, error) {
+	b := &Binder{server: server, runDir: runDir, events: events, locked: locked, folders: map[string]*binding{}}
 	b.revoker.Log = server.cfg.Log
 	anchors, err := bindmount.List(runDir)
 	for _, a := range anchors {
@@ -71,6 +74,7 @@ func (b *Binder) Run(ctx context.Context) error {
 				again = true
 			} else if decideBind(one.facts()) == stepRest {
 				one.note(nil)
+				again = again || one.request.Load() != nil
 				one.busy.Unlock()
 			} else {
 				again = true
@@ -99,7 +103,7 @@ func (b *Binder) Volumes() (names []string) {
 }
 
 // Show has the volume mounted on top of a folder's FUSE mount: now if it can be, and whenever it comes to this peer.
-// changed is called when that mount comes or goes, or [Binder.Blockers] has another answer. It must not block.
+// changed is called when that mount comes or goes. It must not block.
 func (b *Binder) Show(e folder.Entry, changed func()) {
 	one := b.of(e)
 	one.busy.Lock()
@@ -144,14 +148,14 @@ func (b *Binder) Release(ctx context.Context, e folder.Entry) error {
 	}
 }
 
-// departure is for how long nothing is bound after [Binder.Depart]. A shutdown that takes longer was called off.
-const departure = 2 * time.Minute
+// departureTime is for how long nothing is bound after [Binder.Depart]. A shutdown that takes longer was called off.
+const departureTime = 2 * time.Minute
 
 // Depart is for a peer that stops, and has ended its pods. It takes the volumes back, so that their copies get all that
-// was written, and waits a few seconds for that.
-func (b *Binder) Depart(ctx context.Context) {
+// was written, and waits a few seconds for that. It ends a program that writes only if the machine powers off.
+func (b *Binder) Depart(ctx context.Context, powersOff bool) {
 	b.mu.Lock()
-	b.departed = time.Now()
+	b.departed, b.powersOff = time.Now(), powersOff
 	b.mu.Unlock()
 	b.server.cfg.Copier.Changed()
 	ctx, cancel := context.WithTimeout(ctx, notice+time.Second)
@@ -160,27 +164,26 @@ func (b *Binder) Depart(ctx context.Context) {
 	}
 }
 
-func (b *Binder) isDeparting() bool {
+func (b *Binder) departure() (departing, powersOff bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return time.Since(b.departed) < departure
+	departing = time.Since(b.departed) < departureTime
+	return departing, departing && b.powersOff
 }
-
-// Blockers names the programs for which a folder's volume waits; "": there are none.
-func (b *Binder) Blockers(e folder.Entry) string { return b.of(e).blockers() }
 
 // Problems are the folders whose volumes cannot be bound or taken back.
 func (b *Binder) Problems() (all []adminwire.Problem) {
 	for _, one := range b.all() {
 		err := one.failure.Load()
-		if err == nil {
+		if r := one.request.Load(); err == nil && r != nil && r.refusal != nil {
+			err = &r.refusal
+		} else if err == nil {
 			continue
 		}
-		claim := one.claim.Namespace + "/" + one.claim.Claim
-		p := adminwire.OnPeer(b.server.cfg.Self, "folder/"+claim+"/bind", adminwire.Warning,
-			fmt.Sprintf("the folder of claim %s %v", claim, *err), "remove the cause; it is retried automatically")
-		if p.Early, p.Patience = adminwire.Hidden, 2*patience; one.blockers() != "" {
-			p.Early, p.Do = "", fmt.Sprintf("end that, or close its files; it is terminated after %v", patience)
+		p := adminwire.OnPeer(b.server.cfg.Self, "folder/"+one.name()+"/bind", adminwire.Warning,
+			fmt.Sprintf("the folder of claim %s %v", one.name(), *err), "remove the cause; it is retried automatically")
+		if p.Early, p.Patience = adminwire.Hidden, 2*patience; errors.As(*err, new(bindmount.InUse)) {
+			p.Early, p.Do = "", "end that, or close its files; `rookery operations` shows what waits"
 		}
 		all = append(all, p)
 	}

@@ -23,12 +23,14 @@ type binding struct {
 	*Binder
 	claim   folder.Entry // without a path
 	anchor  atomic.Pointer[bindmount.Anchor]
-	failure atomic.Pointer[error] // of the last step
+	failure atomic.Pointer[error]   // of the last step
+	request atomic.Pointer[request] // nil: no operation is under way that has asked for the files
 
 	busy           sync.Mutex // guards the rest
 	path           string     // "": the folder is not attached
 	changed        func()     // may be nil
 	shown, exposed bool       // the folder is known to have the mount; it or a copy may have it
+	vacated        bool       // it was taken away for the request, and stays away
 	replaced       bool       // the anchor has other files than the store
 	unsupported    bool       // by the volume's pool or the kernel
 	last           bindStep
@@ -38,6 +40,9 @@ type binding struct {
 }
 
 var errPods = errors.New("a pod still has its volume")
+
+// name is the claim's, as NAMESPACE/NAME.
+func (b *binding) name() string { return b.claim.Namespace + "/" + b.claim.Claim }
 
 // objects are nil if they are gone. So is a volume that is not replicated, or not the claim's.
 func (b *binding) objects() (*v1.PersistentVolumeClaim, *v1.PersistentVolume) {
@@ -53,14 +58,19 @@ func (b *binding) objects() (*v1.PersistentVolumeClaim, *v1.PersistentVolume) {
 }
 
 func (b *binding) facts() bindFacts {
-	f := bindFacts{anchored: b.anchor.Load() != nil, exposed: b.exposed, departing: b.isDeparting()}
+	f := bindFacts{anchored: b.anchor.Load() != nil, exposed: b.exposed}
+	f.departing, f.powersOff = b.departure()
+	f.planned = b.isRequested()
 	if b.path == "" && !f.anchored {
 		return f
 	}
 	f.files, f.pods = b.standing()
+	b.vacated = b.vacated && f.planned && f.files <= current
+	f.planned = f.planned || f.files == needed && b.locked(b.name())
 	b.unsupported = b.unsupported && f.files == current // it may come back in another pool
 	claim, _ := b.objects()
-	f.wanted = b.path != "" && !b.shown && !b.unsupported && claim != nil && folder.StatusOf(claim).Peer == b.server.cfg.Self
+	f.wanted = b.path != "" && !b.shown && !b.vacated && !b.unsupported &&
+		claim != nil && folder.StatusOf(claim).Peer == b.server.cfg.Self
 	if !b.blocked.IsZero() {
 		f.blocked = time.Since(b.blocked)
 	}
@@ -81,7 +91,10 @@ func (b *binding) standing() (_ standing, pods bool) {
 		return outdated, false
 	}
 	whole, awaited, pods := cfg.Copier.Standing(name)
-	if !whole || b.replaced || pv == nil || volume.Name(pv) != name {
+	switch gone := pv == nil || volume.Name(pv) != name; {
+	case b.replaced, !gone && !whole && volume.Home(pv) == cfg.Self:
+		return lost, pods
+	case gone, !whole:
 		return outdated, pods
 	}
 	done, changesPool := cfg.Files.Use(pv)
@@ -97,7 +110,8 @@ func (b *binding) standing() (_ standing, pods bool) {
 // step takes one, unless the same has only just failed.
 func (b *binding) step(ctx context.Context) {
 	var err error
-	what, next, exposed := "holds up its volume", decideBind(b.facts()), b.exposed
+	f := b.facts()
+	what, next, exposed := "holds up its volume", decideBind(f), b.exposed
 	if next != b.last {
 		b.last, b.failures = next, 0
 	} else if time.Now().Before(b.retry) {
@@ -108,8 +122,8 @@ func (b *binding) step(ctx context.Context) {
 		what, err, b.blocked = "is slow, because its volume cannot be mounted directly", b.bind(ctx), time.Time{}
 	case stepHide:
 		what, err = "shows outdated files", b.hide()
-	case stepRecall, stepTerminate, stepKill:
-		err = b.recall(ctx, func(a *bindmount.Anchor) (bool, error) { return false, b.evict(a, next) })
+	case stepRecall, stepDetach, stepTerminate, stepKill:
+		err = b.recall(ctx, func(a *bindmount.Anchor) (bool, error) { return false, b.evict(a, next, f.files) })
 		b.blocked = cmp.Or(b.blocked, time.Now())
 	}
 	if err != nil {
@@ -123,24 +137,12 @@ func (b *binding) step(ctx context.Context) {
 
 // note records how a step has ended.
 func (b *binding) note(err error) {
-	before := b.blockers()
 	if err == nil {
 		b.blocked, b.signalled, b.last = time.Time{}, nil, stepRest
 		b.failure.Store(nil)
 	} else {
 		b.failure.Store(&err)
 	}
-	if b.blockers() != before && b.changed != nil {
-		b.changed()
-	}
-}
-
-func (b *binding) blockers() string {
-	var users bindmount.InUse
-	if err := b.failure.Load(); err != nil && errors.As(*err, &users) {
-		return users.Names()
-	}
-	return ""
 }
 
 // bind is admitted as a session is, and has the anchor before that admission ends.
@@ -203,8 +205,12 @@ func (b *binding) recall(ctx context.Context, revoke func(*bindmount.Anchor) (re
 }
 
 // evict takes the mounts away, or signals the programs that prevent it, as far as the step allows.
-func (b *binding) evict(a *bindmount.Anchor, step bindStep) error {
-	failed := b.revoker.Recall(a)
+func (b *binding) evict(a *bindmount.Anchor, step bindStep, files standing) (failed error) {
+	if step == stepRecall || files == lost {
+		failed = b.revoker.Recall(a)
+	} else {
+		_, failed = b.revoker.EndWrites(a)
+	}
 	users, _ := errors.AsType[bindmount.InUse](failed)
 	signal := map[bindStep]unix.Signal{stepTerminate: unix.SIGTERM, stepKill: unix.SIGKILL}[step]
 	if b.signalled == nil {
@@ -223,7 +229,8 @@ func (b *binding) evict(a *bindmount.Anchor, step bindStep) error {
 			"program", u.Name, "pid", u.PID, "signal", unix.SignalName(signal), "path", b.path)
 		if claim, _ := b.objects(); claim != nil {
 			b.events.Eventf(claim, v1.EventTypeWarning, "FolderInUse", "%s (%d) on %s was sent %s: it had files of the folder "+
-				"open when the volume moved or was restored. Start it again", u.Name, u.PID, b.server.cfg.Self, unix.SignalName(signal))
+				"open when the volume failed over or the machine shut down. Start it again",
+				u.Name, u.PID, b.server.cfg.Self, unix.SignalName(signal))
 		}
 	}
 	return failed

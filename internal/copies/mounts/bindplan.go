@@ -3,7 +3,7 @@ package mounts
 import "time"
 
 const (
-	// patience is how long a move or a restore waits for programs with open files. Its pods have stopped by then.
+	// patience is how long pods that wait for a volume also wait for its readers.
 	patience = 30 * time.Second
 	// notice is the time from SIGTERM to SIGKILL, and all the patience that fits into a shutdown.
 	notice = 3 * time.Second
@@ -17,6 +17,7 @@ const (
 	current                  // they are the volume
 	needed                   // so they are, and a move, a restore or a deletion waits for them
 	outdated                 // they are not, or there are none
+	lost                     // their pool has failed, and cannot be mounted again while one of them is open
 )
 
 // bindFacts are all that the next step of a folder's bind mount depends on.
@@ -26,7 +27,9 @@ type bindFacts struct {
 	anchored  bool          // programs of the machine may have the files
 	exposed   bool          // a path may lead to them
 	pods      bool          // a pod may have them. Its mounts look like copies of the folder's
+	planned   bool          // an operation waits for the files, and can be cancelled
 	departing bool          // the peer stops together with its pods
+	powersOff bool          // so does its machine, which ends all programs anyway
 	blocked   time.Duration // since when programs are in the way of a recall
 }
 
@@ -38,7 +41,8 @@ const (
 	stepBind      bindStep = "bind"      // anchor the files, and mount them on the folder
 	stepHide      bindStep = "hide"      // have the folder show its FUSE mount; open files stay
 	stepRecall    bindStep = "recall"    // take the files back, unless a program has one open
-	stepTerminate bindStep = "terminate" // recall, and send such programs SIGTERM
+	stepDetach    bindStep = "detach"    // recall, unless one can write. Readers keep their open files
+	stepTerminate bindStep = "terminate" // detach, and send SIGTERM to those in the way. Of lost files, readers are too
 	stepKill      bindStep = "kill"      // the same with SIGKILL
 )
 
@@ -49,24 +53,24 @@ func decideBind(f bindFacts) bindStep {
 		return stepBind
 	case !f.anchored, f.files == unknown, f.files == current && !f.departing:
 		return stepRest
-	case f.files == outdated && f.exposed && (f.pods || f.blocked > 2*notice):
+	case f.files >= outdated && f.exposed && (f.pods || f.blocked > 2*notice):
 		return stepHide // else a recall is better: it leaves no working directory writable
 	case f.pods:
 		return stepRest
-	case f.files == current, f.blocked < f.patience():
+	case f.files >= outdated:
+		return escalate(f.blocked)
+	case f.files == current, !f.departing && (f.planned || f.blocked < patience):
 		return stepRecall
-	case f.blocked < f.patience()+notice:
+	case f.powersOff && f.blocked >= notice:
+		return escalate(f.blocked - notice)
+	}
+	return stepDetach
+}
+
+// escalate is the step for programs that have had to end for so long.
+func escalate(since time.Duration) bindStep {
+	if since < notice {
 		return stepTerminate
 	}
 	return stepKill
-}
-
-func (f bindFacts) patience() time.Duration {
-	switch {
-	case f.files == outdated:
-		return 0
-	case f.departing:
-		return notice
-	}
-	return patience
 }

@@ -21,6 +21,7 @@ import (
 type Anchor struct {
 	Folder, Volume string // names without a slash
 	mount          *mountinfo.Info
+	withoutPods    bool
 }
 
 // anchors is the directory with FOLDER/VOLUME.
@@ -66,6 +67,11 @@ func New(runDir, folder, volume, dir string) (*Anchor, error) {
 	attr := unix.MountAttr{
 		Attr_set: unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV, Attr_clr: unix.MOUNT_ATTR_NOEXEC,
 	}
+	if fs.Flags&unix.ST_NODIRATIME == 0 { // see [Anchor.WithoutPods]
+		attr.Attr_set |= unix.MOUNT_ATTR_NODIRATIME
+	} else {
+		attr.Attr_clr |= unix.MOUNT_ATTR_NODIRATIME
+	}
 	if err := bind(dir, unix.AT_FDCWD, path, attr); err != nil {
 		return nil, fmt.Errorf("mount %s: %w", path, err)
 	}
@@ -104,6 +110,20 @@ func stat(at int, path string) (x unix.Statx_t, err error) {
 func sameDevice(a, b unix.Statx_t) bool {
 	return a.Dev_major == b.Dev_major && a.Dev_minor == b.Dev_minor
 }
+
+// WithoutPods returns the anchor for use while pods have the volume: it stands only for the folder's mount and its copies.
+// They differ from the pool's mount, which pods get, in nodiratime. Each copy inherits that, and noatime makes it void.
+func (a Anchor) WithoutPods() *Anchor {
+	a.withoutPods = true
+	return &a
+}
+
+// standsFor tells whether a mount of the volume counts, given its mark.
+func (a *Anchor) standsFor(nodiratime bool) bool {
+	return !a.withoutPods || nodiratime == hasNodiratime(a.mount)
+}
+
+func hasNodiratime(m *mountinfo.Info) bool { return strings.Contains(m.Options, "nodiratime") }
 
 // Is tells whether dir is the anchored subvolume. It is another after its disk has been away.
 func (a *Anchor) Is(dir string) (bool, error) {
@@ -174,7 +194,7 @@ const fuseType = "fuse.rookery"
 // isCopy tells whether a mount has the volume or a part of it, and is not the anchor as some namespace sees it.
 func (a *Anchor) isCopy(m *mountinfo.Info) bool {
 	return m.Major == a.mount.Major && m.Minor == a.mount.Minor && strings.HasPrefix(m.Root+"/", a.mount.Root+"/") &&
-		!strings.HasSuffix(m.Mountpoint, filepath.Join(anchors, a.Folder, a.Volume))
+		!strings.HasSuffix(m.Mountpoint, filepath.Join(anchors, a.Folder, a.Volume)) && a.standsFor(hasNodiratime(m))
 }
 
 // isStacked tells whether a mount lies on a folder's FUSE mount.

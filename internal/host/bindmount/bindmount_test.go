@@ -132,3 +132,22 @@ func TestHideLeavesPodsAndWritersTheirFiles(t *testing.T) {
 	sh(`cd /`)
 	must(t, r.Recall(a))
 }
+
+func TestTheFolderIsRecalledWhilePodsRun(t *testing.T) {
+	dir, a, r := bound(t)
+	pod, docker, sh := shell(t, dir, "unshare", "-m"), shell(t, dir, "unshare", "-m"), shell(t, dir)
+	pod(`mount --bind pool/v part && mount -o remount,bind,nosuid,nodev part && cd part && exec 3>>sub/f`)
+	must(t, a.WithoutPods().CheckUnused())
+	docker(`mount --bind data/sub part && mount -o remount,bind,ro part && exec 3<part/f`)
+	inUse(t, a.WithoutPods().CheckUnused(), false)
+	inUse(t, r.Recall(a.WithoutPods()), false)
+	sh(`touch data/new`)
+	docker(`umount -l part`)
+	inUse(t, a.WithoutPods().CheckUnused(), false)
+	docker(`exec 3<&-`)
+	must(t, r.Recall(a.WithoutPods()))
+	sh(`! ls data`)
+	pod(`echo late >&3 && touch "$PWD/newer"`)
+	must(t, a.Show(dir+"/data", "source"))
+	sh(`grep late data/sub/f`)
+}

@@ -28,15 +28,16 @@ type Revoker struct {
 // Hide has the folder and its copies show their FUSE mounts again. Open files stay as they are, and so do pods' mounts.
 func (r *Revoker) Hide(a *Anchor) error { return r.revokeAll(a, true) }
 
-// Recall takes all mounts of the volume away, so no pod may have one. It fails with [InUse] while a process has a file
-// open; as a rule it has then changed nothing. After it has succeeded, nobody can read or write through them.
+// Recall takes all mounts of the volume away, so no pod may have one, but see [Anchor.WithoutPods]. It fails with [InUse]
+// while a process has a file open; as a rule it has then changed nothing. After it has succeeded, nobody can read or
+// write through them.
 func (r *Revoker) Recall(a *Anchor) error {
 	_, err := r.recall(a, slices.Clone)
 	return err
 }
 
 // EndWrites is [Revoker.Recall] that lets readers keep their open files, and tells whether there are any.
-func (r *Revoker) EndWrites(a *Anchor) (read bool, _ error) { return r.recall(a, InUse.writers) }
+func (r *Revoker) EndWrites(a *Anchor) (read bool, _ error) { return r.recall(a, InUse.Writers) }
 
 func (r *Revoker) recall(a *Anchor, blocking func(InUse) InUse) (used bool, _ error) {
 	users, err := a.users(false)

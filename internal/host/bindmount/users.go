@@ -40,8 +40,18 @@ func (all InUse) Names() string {
 	return strings.Join(names, ", ")
 }
 
-func (all InUse) writers() InUse {
+// Writers are those that could change files.
+func (all InUse) Writers() InUse {
 	return slices.DeleteFunc(slices.Clone(all), func(u User) bool { return !u.Writes })
+}
+
+// CheckUnused fails with [InUse] while a process has a file open or mapped. It changes nothing.
+func (a *Anchor) CheckUnused() error {
+	users, err := a.users(false)
+	if len(users) > 0 {
+		return users
+	}
+	return err
 }
 
 // users are the other processes that have a file open or mapped through a bind mount of the volume. A working directory
@@ -62,7 +72,11 @@ func (a *Anchor) users(revoked bool) (all InUse, _ error) {
 	locate := func(link string) (inside, mounted bool) {
 		x, err := stat(unix.AT_FDCWD, link)
 		is, mounted := isCopy[x.Mnt_id]
-		return err == nil && (is || !mounted && sameDevice(x, volume)), mounted
+		if err != nil || mounted || !sameDevice(x, volume) {
+			return err == nil && is, mounted
+		}
+		var fs unix.Statfs_t
+		return unix.Statfs(link, &fs) == nil && a.standsFor(fs.Flags&unix.ST_NODIRATIME != 0), false
 	}
 	for _, proc := range processes() {
 		uses, writes := false, false

@@ -52,8 +52,6 @@ type Status struct {
 	HeldBy  string  `json:"heldBy,omitempty"` // a pod, as NAMESPACE/NAME
 	// Waiting tells of the operation that the next answer waits for.
 	Waiting string `json:"waiting,omitempty"`
-	// Blockers names the programs with open files for which a move or a restore waits.
-	Blockers string `json:"blockers,omitempty"`
 	// Kept are the paths of versions that have lost a conflict, and still exist.
 	Kept []string `json:"kept,omitempty"`
 	// Snapshot has what the volume held before the folder's changes were last imported.

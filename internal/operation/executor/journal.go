@@ -20,6 +20,9 @@ type Journal interface {
 	// the one that it would return for a claim.
 	Lock(claims ...string) error
 	Conflict(claim string) error
+	// Vacate takes the live folders of claims from the programs of their machine until the operation ends, or says which
+	// programs have files open. The pods keep running.
+	Vacate(ctx context.Context, claims []string) (waits string, err error)
 	// Turn ends when another run is to go on. This one then takes nothing back.
 	Turn() context.Context
 }
@@ -40,3 +43,5 @@ func (u *unstored) Enter(at operation.Position) error { u.status.Position = at; 
 func (u *unstored) Lock(claims ...string) error       { u.status.Claims = claims; return nil }
 func (*unstored) Conflict(string) error               { return nil }
 func (u *unstored) Turn() context.Context             { return u.turn }
+
+func (*unstored) Vacate(context.Context, []string) (string, error) { return "", nil }

@@ -3,6 +3,7 @@ package executor
 import (
 	"context"
 	"fmt"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -10,6 +11,24 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 )
+
+// vacateTime is how long a plan waits for a peer that does not say who has files open. It may be why the plan runs.
+const vacateTime = 30 * time.Second
+
+// Vacate comes before the first pod of some claims is stopped. It is a [NotNow] while a program has a file open in their
+// live folders, and none that is opened afterwards holds up the plan. Each claim is NAMESPACE/NAME.
+func (r *Run) Vacate(ctx context.Context, claims ...string) error {
+	waits, err := r.journal.Vacate(ctx, claims)
+	switch silent := r.Lasted(fmt.Sprint("vacate ", claims), err != nil, vacateTime); {
+	case silent:
+		r.Say("It goes on after this has failed for %v: %v.", vacateTime, err)
+	case err != nil:
+		return NotNow("%v", err)
+	case waits != "":
+		return NotNow("%s", waits)
+	}
+	return nil
+}
 
 // Stopping is how a pod is ended. The zero value is an eviction with the pod's own grace period.
 type Stopping struct {

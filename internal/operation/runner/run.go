@@ -117,6 +117,14 @@ func (r *Run) Conflict(claim string) error {
 	return r.store.Conflict(op)
 }
 
+// Vacate implements [executor.Journal].
+func (r *Run) Vacate(ctx context.Context, claims []string) (waits string, err error) {
+	if r.store.Vacate == nil {
+		return "", nil
+	}
+	return r.store.Vacate(ctx, claims)
+}
+
 // Turn implements [executor.Journal].
 func (r *Run) Turn() context.Context { return r.turn }
 

@@ -41,6 +41,9 @@ var (
 
 // Store has the operations of a site. It implements [executor.Operations], and may be used concurrently.
 type Store struct {
+	// Vacate is that of [executor.Journal], and is set before any operation runs; nil: the site has no live folders.
+	Vacate func(ctx context.Context, claims []string) (waits string, err error)
+
 	keys   raftstore.Store
 	self   string
 	inline sync.Map // has the IDs for which Do is being called
@@ -78,6 +81,11 @@ func (s *Store) stored() ([]operation.Operation, error) {
 func (s *Store) Conflict(op operation.Operation) error {
 	all, err := s.stored()
 	return cmp.Or(err, op.Conflict(all))
+}
+
+// Locked tells whether an operation has one of some claims. It needs no quorum, and is true if that cannot be read.
+func (s *Store) Locked(claims ...string) bool {
+	return s.Conflict(operation.Operation{Status: operation.Status{Claims: claims}}) != nil
 }
 
 // Submit stores a user's new operation. It is refused with an [*operation.Busy] or [ErrTooMany].

@@ -142,11 +142,11 @@ func (s *Set) Begin(ctx context.Context, m Move, size int64, hold Hold) (*Moving
 	return &Moving{s, copier{name: m.Name, size: size, from: from, to: to}, hold}, nil
 }
 
-// CopyAhead copies most of a replicated volume while its pods run. Then no further pod gets the files until the release.
-func (m *Moving) CopyAhead(ctx context.Context) error {
-	if err := m.copy.prepare(ctx, m.hold); err != nil {
-		return err
-	}
+// CopyAhead copies most of a replicated volume while its pods run.
+func (m *Moving) CopyAhead(ctx context.Context) error { return m.copy.prepare(ctx, m.hold) }
+
+// Reserve lets no further pod get the files until the release.
+func (m *Moving) Reserve(ctx context.Context) error {
 	s, name := m.set, m.copy.name
 	if s.readers.close(name); !s.readers.idle(ctx, name, busyFor) || !s.writers.idle(ctx, name, busyFor) {
 		return errors.New("the volume is being read, or copied from or to another peer")

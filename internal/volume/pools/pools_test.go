@@ -363,7 +363,7 @@ func (s *Set) Move(ctx context.Context, m Move, size int64, u users) error {
 	if err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{moving.CopyAhead, u.Stop, moving.Commit} {
+	for _, step := range []func(context.Context) error{moving.CopyAhead, moving.Reserve, u.Stop, moving.Commit} {
 		if err == nil {
 			err = step(ctx)
 		}

@@ -82,7 +82,15 @@ func (v Volumes) Blocking(ctx context.Context, all []*State) ([]v1.Pod, error) {
 
 // users are the unfinished pods of the groups of volumes.
 func (v Volumes) users(ctx context.Context, of []*State) ([]v1.Pod, error) {
-	var used []string
+	return claims.Pods(ctx, v.API, "", groupClaims(of)...)
+}
+
+// Vacate is [executor.Run.Vacate] for the groups of volumes.
+func Vacate(ctx context.Context, run *executor.Run, all []*State) error {
+	return run.Vacate(ctx, groupClaims(all)...)
+}
+
+func groupClaims(of []*State) (used []string) {
 	for _, s := range of {
 		for _, r := range s.group {
 			if r.Claim != "" && !slices.Contains(used, r.Claim) {
@@ -90,7 +98,7 @@ func (v Volumes) users(ctx context.Context, of []*State) ([]v1.Pod, error) {
 			}
 		}
 	}
-	return claims.Pods(ctx, v.API, "", used...)
+	return used
 }
 
 // started tells whether a container of a pod has run, so that the pod has its volumes.

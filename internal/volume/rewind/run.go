@@ -84,6 +84,9 @@ func (w *replacement) quiesce(ctx context.Context, run *executor.Run) (err error
 	} else if err != nil {
 		return err
 	}
+	if err := Vacate(ctx, run, pending); err != nil {
+		return err
+	}
 	if !w.reserved {
 		return w.reserve(ctx, run, pending)
 	}
