@@ -84,20 +84,30 @@ func (c colocation) moveFor(ctx context.Context, pod *corev1.Pod, key string) er
 	if to == "" || len(group.PodsOff(to)) == 0 {
 		return nil
 	}
-	plan, err := (&move.Move{API: c.admin, Namespace: namespace, Claim: name, To: to}).Plan(ctx)
-	if err != nil { // as while a peer is away, or the volume is busy
-		c.logger.Debug("a group cannot move to its waiting pod yet", "claim", key, "to", to, "err", err)
-		return nil
-	}
-	op := operation.MoveSpec{Namespace: namespace, Claim: name, To: to}.Operation(plan.Claims)
-	op.ID, op.Title = operation.Digest(string(op.Spec)), fmt.Sprintf("%s, where pod %s/%s can run", op.Title, pod.Namespace, pod.Name)
-	op.As = user.DefaultInfo{Name: "system:rookery:colocation", Groups: []string{user.SystemPrivilegedGroup}}
-	if err = c.cfg.Operations.Begin(ctx, op); err == nil {
+	spec := operation.MoveSpec{Namespace: namespace, Claim: name, To: to}
+	begun, err := c.beginMove(ctx, c.admin, spec, "colocation", fmt.Sprintf("where pod %s/%s can run", pod.Namespace, pod.Name))
+	if begun {
 		c.begun[pod.UID] = time.Now()
-	} else if errors.As(err, new(*operation.Busy)) {
-		return nil
 	}
 	return err
+}
+
+// beginMove submits the move of a claim's group for a controller, unless something stands in its way.
+// why ends the title, and locks are [operation.Operation.Locks].
+func (e *env) beginMove(ctx context.Context, admin kubernetes.Interface, spec operation.MoveSpec, controller, why string,
+	locks ...string) (begun bool, _ error) {
+	plan, err := (&move.Move{API: admin, Namespace: spec.Namespace, Claim: spec.Claim, To: spec.To}).Plan(ctx)
+	if err != nil { // as while a peer is away, or the volume is busy
+		e.logger.Debug("a group cannot move yet", "namespace", spec.Namespace, "claim", spec.Claim, "to", spec.To, "err", err)
+		return false, nil
+	}
+	op := spec.Operation(plan.Claims)
+	op.ID, op.Title = operation.Digest(string(op.Spec)), op.Title+", "+why
+	op.Locks, op.As = locks, user.DefaultInfo{Name: "system:rookery:" + controller, Groups: []string{user.SystemPrivilegedGroup}}
+	if err = e.cfg.Operations.Begin(ctx, op); errors.As(err, new(*operation.Busy)) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // commonNode is where a waiting pod can run with the bound ones of its group, of which the fewest have to move; "": nowhere.

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/rebalance/driver"
 	"github.com/rundigitalplatform/rookery/rebalance"
@@ -38,6 +39,12 @@ func runRebalance(ctx context.Context, e *env) error {
 		Events: events,
 	}
 	defer r.driver.Timer.Stop()
+	if e.cfg.Operations != nil {
+		r.driver.Return = func(ctx context.Context, back *rebalance.Return) (bool, error) {
+			spec := operation.MoveSpec{Namespace: back.Namespace, Claim: back.Claim, To: back.To}
+			return e.beginMove(ctx, writer, spec, "rebalance", "where its folder is", "returning to folders")
+		}
+	}
 	watched := []cache.SharedIndexInformer{
 		core.Nodes().Informer(), core.Pods().Informer(), core.ConfigMaps().Informer(), claimsOf(e), volumesOf(e),
 		deploymentsOf(e), replicaSetsOf(e), statefulSetsOf(e), autoscalersOf(e), budgetsOf(e),
@@ -60,8 +67,10 @@ func runRebalance(ctx context.Context, e *env) error {
 func (r *rebalancer) matters(obj any) bool {
 	annotated := func(m *metav1.ObjectMeta) bool { return metav1.HasAnnotation(*m, rebalance.Annotation) }
 	switch o := obj.(type) {
-	case *corev1.Node, cache.DeletedFinalStateUnknown:
+	case *corev1.Node, *corev1.PersistentVolume, cache.DeletedFinalStateUnknown:
 		return true
+	case *corev1.PersistentVolumeClaim:
+		return !r.driver.Idle() || metav1.HasAnnotation(o.ObjectMeta, folder.StatusAnnotation)
 	case *corev1.ConfigMap:
 		return o.Namespace == rebalance.StateNamespace && o.Name == rebalance.StateName
 	case *corev1.Pod:

@@ -55,7 +55,7 @@ func (l *Leader) refuses(m Move, pod *corev1.Pod, s State) error {
 		return errors.New("the node already has its share of pods")
 	case slices.ContainsFunc(s.Failures, func(r Result) bool { return r.Owner == m.Owner && r.To == m.To }):
 		return passing("it has failed")
-	case restarts(pod) > 0 && !l.lasted(fmt.Sprint("restarts ", m.UID, restarts(pod)), calm):
+	case !l.isCalm(pod):
 		return passing("it was restarted recently")
 	}
 	return nil
@@ -64,6 +64,10 @@ func (l *Leader) refuses(m Move, pod *corev1.Pod, s State) error {
 // calm is how long a pod that was restarted has to run before it is moved: without a probe, one that crashes again and
 // again is Ready at each start.
 const calm = 2 * time.Minute
+
+func (l *Leader) isCalm(pod *corev1.Pod) bool {
+	return restarts(pod) == 0 || l.lasted(fmt.Sprint("restarts ", pod.UID, restarts(pod)), calm)
+}
 
 func restarts(pod *corev1.Pod) (n int32) {
 	for _, s := range pod.Status.ContainerStatuses {

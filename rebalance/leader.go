@@ -27,6 +27,8 @@ type Step struct {
 	Evict   *corev1.Pod // by the eviction API
 	Delete  *corev1.Pod // if it is still this one
 	State   *State      // to be written
+	// Return is to be submitted as an operation, and then given to [Leader.Begun].
+	Return *Return
 	// Events are told if all of that has worked.
 	Events []Event
 	// Wake is in how long [Leader.Next] is to be called even if nothing changes; zero: it need not be.
@@ -59,7 +61,8 @@ type arrival struct {
 	token string
 	since time.Time
 	// served: it has its share, and gets no more until it changes.
-	served bool
+	served  bool
+	returns map[string]attempts // by the claims of its folders
 }
 
 // NewLeader returns one that gives a node its share when it has been steady for so long. With zero it only makes the
@@ -69,7 +72,7 @@ func NewLeader(after time.Duration) *Leader {
 }
 
 // Idle tells whether, since the last [Leader.Next], only changes of these need another: nodes, the state, successors,
-// and objects with the [Annotation].
+// objects with the [Annotation], live folders and their volumes.
 func (l *Leader) Idle() bool { return l.idle }
 
 // Refused takes note that the API has refused to create or evict the pod of the last step, or that another operation
@@ -83,11 +86,13 @@ func (l *Leader) Next(f Facts, s State, now time.Time) Step {
 	c := index(f)
 	l.watchNodes(c)
 	step := l.next(c, s)
+	var away bool
+	step.Return, away = l.nextReturn(c, s.Active == nil && !s.Requested() && step.State == nil)
 	if step.Targets == nil && step.Create == nil && step.Evict == nil && step.Delete == nil && step.State == nil {
 		step.Events = l.wrongSettings(c)
 	}
 	step.Wake = l.wake
-	l.idle = s.Active == nil && !s.Requested() && step.Delete == nil &&
+	l.idle = s.Active == nil && !s.Requested() && step.Delete == nil && !away &&
 		!slices.ContainsFunc(slices.Collect(maps.Values(l.nodes)), func(a *arrival) bool { return !a.served })
 	return step
 }
@@ -153,7 +158,7 @@ func (l *Leader) watchNodes(c *cluster) {
 			token += " " + taint.ToString()
 		}
 		if a := l.nodes[name]; a == nil || a.token != token {
-			l.nodes[name] = &arrival{token: token, since: l.now, served: l.after == 0}
+			l.nodes[name] = &arrival{token: token, since: l.now, served: l.after == 0, returns: map[string]attempts{}}
 		}
 	}
 }

@@ -37,11 +37,7 @@ func (c *cluster) storageOf(pod *corev1.Pod) (s storage) {
 
 func (c *cluster) addClaim(s *storage, pod *corev1.Pod, ref string) {
 	namespace, name := claimref.Split(ref, pod.Namespace)
-	var pv *corev1.PersistentVolume
-	claim := find(c.Claims, func(o *corev1.PersistentVolumeClaim) bool { return o.Namespace == namespace && o.Name == name })
-	if claim != nil && claim.DeletionTimestamp == nil {
-		pv = c.volume(claim.Spec.VolumeName)
-	}
+	claim, pv := c.claim(namespace + "/" + name)
 	switch {
 	case pv == nil:
 		s.fixed = fmt.Sprintf("claim %s has no volume, or is being deleted", name)

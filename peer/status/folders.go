@@ -64,11 +64,15 @@ func (c comparison) remoteFolders() (all []admin.Problem) {
 			continue
 		}
 		told[claim.Namespace] = true
+		how := "rebalancing brings it back if its services can move to %s; to do that now"
+		if pv.Annotations[folder.MovedFromAnnotation] == f.Peer {
+			how = "it was moved away from %s on purpose; to bring it back"
+		}
 		all = append(all, c.about("claim", claim, admin.Problem{
 			ID: "remote", Severity: admin.Remark,
 			What: fmt.Sprintf("is on %s, so its folder %s:%s is a network mount: slower, and without SQLite's WAL mode, "+
 				"inotify and sockets", volume.Home(pv), f.Peer, f.Path),
-			Do: fmt.Sprintf("if its services can run on %s: `rookery volumes move %s/%s %[1]s`", f.Peer, claim.Namespace, claim.Name),
+			Do: fmt.Sprintf(how+": `rookery volumes move %s/%s %[1]s`", f.Peer, claim.Namespace, claim.Name),
 		}))
 	}
 	return all

@@ -34,7 +34,7 @@ func (m *Move) Run(ctx context.Context) error {
 func (m *Move) Steps() executor.Plan {
 	s := &steps{Move: m}
 	return executor.Plan{
-		API: m.API, Lock: s.lock, CopyAhead: s.catchUp, StopPods: s.evict, Commit: s.arrive, Release: s.callOff,
+		API: m.API, Lock: s.lock, CopyAhead: s.catchUp, StopPods: s.evict, Commit: s.arrive, Release: s.release,
 	}
 }
 

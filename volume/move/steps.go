@@ -177,7 +177,7 @@ func (s *steps) checkSuccessors(ctx context.Context, run *executor.Run) error {
 // callOff takes the targets back after a failure, so that the move does not happen some time later. It returns the
 // failure with what became of the volumes.
 func (s *steps) callOff(ctx context.Context, run *executor.Run, failure error) error {
-	if failure == nil || len(run.Claims()) == 0 {
+	if len(run.Claims()) == 0 {
 		return failure
 	} else if errors.Is(failure, executor.ErrTimeout) {
 		failure = errors.New("--timeout is over: `rookery volumes` shows whether the other peer has a copy yet")

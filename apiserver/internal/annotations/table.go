@@ -157,6 +157,7 @@ func managedKeys() []key {
 		annotation("delivery.rookery.io/held-by", "Source"),
 		annotation("rookery.io/folder", claim),
 		annotation("rookery.io/folder-request", claim),
+		annotation("rookery.io/moved-from", volume),
 		label("rookery.io/recent-of", "VolumeSnapshot"),
 		label("rookery.io/folder-of", "VolumeSnapshot"),
 		annotation("rookery.io/lent-to", claim),

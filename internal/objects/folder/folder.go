@@ -24,6 +24,8 @@ const (
 	SnapshotLabel = "rookery.io/folder-of"
 	// RecentLabel of an automatic restore point has its claim's UID.
 	RecentLabel = "rookery.io/recent-of"
+	// MovedFromAnnotation of a PersistentVolume is the peer of its folder, if a person has moved the volume away from that.
+	MovedFromAnnotation = "rookery.io/moved-from"
 	// SourcePrefix begins the source of a folder's volume in the table of mounts.
 	SourcePrefix = "folder:"
 	// Notice is the file that stands in a directory's place while that is attached and nothing is mounted on it.

@@ -160,6 +160,9 @@ func (r *Run) Cancelled() error {
 // Claims are the locked ones, as NAMESPACE/NAME.
 func (r *Run) Claims() []string { return r.journal.Status().Claims }
 
+// User has submitted the operation; "": Rookery has begun it.
+func (r *Run) User() string { return r.journal.Status().User }
+
 // Lock is [Journal.Lock].
 func (r *Run) Lock(claims ...string) error { return r.journal.Lock(claims...) }
 

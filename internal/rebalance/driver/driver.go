@@ -20,13 +20,15 @@ import (
 	"github.com/rundigitalplatform/rookery/rebalance/request"
 )
 
-// Driver is that of one term. All exported fields but Operations are required. It may be used concurrently.
+// Driver is that of one term. All exported fields but Operations and Return are required. It may be used concurrently.
 type Driver struct {
 	Leader *rebalance.Leader
 	// Creator has the rights of the ReplicaSet controller, and makes successors: admission policies see them come from
 	// where all replicas do. Writer is for all other writes.
 	Creator, Writer kubernetes.Interface
 	Operations      executor.Operations
+	// Return submits the move of a group, unless something stands in its way.
+	Return func(context.Context, *rebalance.Return) (begun bool, err error)
 	// Facts and Stored read caches. Stored is the ConfigMap with the state as the scheduler sees it, or nil.
 	Facts  func() rebalance.Facts
 	Stored func() *corev1.ConfigMap
@@ -42,7 +44,7 @@ type Driver struct {
 // Idle is [rebalance.Leader.Idle], and false during a pass.
 func (d *Driver) Idle() bool { return d.idle.Load() }
 
-// Reconcile submits a request. The leader's own moves take no volumes along, so they are no operations.
+// Reconcile submits a request. The leader's own moves of single pods take no volumes along, so they are no operations.
 func (d *Driver) Reconcile(ctx context.Context) error {
 	stored, state := d.state()
 	if d.Operations != nil && state.Request != nil && state.Requested() {

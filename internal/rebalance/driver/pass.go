@@ -39,6 +39,11 @@ func (d *Driver) pass(ctx context.Context, run *executor.Run, stored *corev1.Con
 	if err == nil {
 		err = d.carryOut(ctx, run, step, stored, facts)
 	}
+	if begun := false; err == nil && step.Return != nil && d.Return != nil {
+		if begun, err = d.Return(ctx, step.Return); begun {
+			d.Leader.Begun(step.Return)
+		}
+	}
 	select {
 	case <-ctx.Done():
 	case <-rest:
