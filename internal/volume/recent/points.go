@@ -24,7 +24,15 @@ func (k *keeper) hasChanged(h *history) bool {
 		return false
 	}
 	head := k.Copier.Head(h.volume)
-	return head != "" && head != h.newest().snapshot
+	return head != h.newest().snapshot && head != "" || h.isNew()
+}
+
+// isNew tells a claim that has had no point. Its head may be from before its files.
+func (h *history) isNew() bool { return len(h.points) == 0 && h.tried.IsZero() }
+
+// mayRetry is false for a while after a capture has failed.
+func (h *history) mayRetry(now time.Time) bool {
+	return now.Sub(h.failed) > patience || h.isNew() && now.Sub(h.failed) >= least
 }
 
 // room is that of the pool which has some data.

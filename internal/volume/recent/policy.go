@@ -12,8 +12,8 @@ import (
 const (
 	// every is the time between two points of a folder that keeps changing. Each costs all peers some writes.
 	every = time.Hour
-	// first is the age at which a claim gets its first point.
-	first = time.Minute
+	// least is the shortest time between two points.
+	least = time.Minute
 	// Once it is superseded, each point stays for shortLife, and the last one of a day for longLife.
 	shortLife, longLife = 3 * time.Hour, 48 * time.Hour
 	// patience is for a point to become ready. Its captured snapshot is pruned before that.
@@ -35,15 +35,12 @@ type point struct {
 func (p point) content() string { return volume.ContentPrefix + string(p.uid) }
 
 // isDue tells whether a claim that has changed gets a point. last is its latest attempt; zero: there was none. A new
-// folder is being set up, so its points come at the ages of 1, 4 and 16 minutes.
+// folder is being set up, so its points come at once, and at the ages of 1, 4 and 16 minutes.
 func isDue(created, last, now time.Time) bool {
-	switch {
-	case last.IsZero():
-		return now.Sub(created).Abs() >= first
-	case last.Sub(now) > every: // a clock was wrong
+	if last.IsZero() || last.Sub(now) > every { // or a clock was wrong
 		return true
 	}
-	return now.Sub(last) >= min(max(3*last.Sub(created), first), every)
+	return now.Sub(last) >= min(max(3*last.Sub(created), least), every)
 }
 
 // expired are those of a claim's points, the oldest first, whose time is over. A point ages only from the next one on:

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/ptr"
 
@@ -96,9 +97,15 @@ func Run(ctx context.Context, cfg Config) error {
 			cfg.Log.Warn("the restore points of live folders are not current, trying again", "err", err, "in", pause)
 		},
 	})
-	stop, err := follow.Watch(ctx, cfg.Log, follow.Handlers{
-		cfg.Informers.Core().V1().PersistentVolumeClaims().Informer(): follow.Each(func(any) { loop.Changed(look) }),
-	})
+	claims := cfg.Informers.Core().V1().PersistentVolumeClaims().Informer()
+	stop, err := follow.Watch(ctx, cfg.Log, follow.Handlers{claims: cache.ResourceEventHandlerFuncs{
+		AddFunc: func(any) { loop.Changed(look) }, DeleteFunc: func(any) { loop.Changed(look) },
+		UpdateFunc: func(old, now any) {
+			if loop.Changed(look); !isAttached(old.(*v1.PersistentVolumeClaim)) && isAttached(now.(*v1.PersistentVolumeClaim)) {
+				loop.Within(0) // a new folder has its point before its services start
+			}
+		},
+	}})
 	defer stop()
 	if err == nil {
 		loop.Run(ctx)
@@ -117,7 +124,7 @@ func (k *keeper) reconcile(ctx context.Context, now time.Time) (failed error) {
 	changed, due := map[string][]*history{}, map[string]bool{} // by project, whose folders get points of one moment
 	for _, h := range k.claims {
 		failed = errors.Join(failed, k.prune(ctx, h, now))
-		if project := h.claim.Namespace; k.hasChanged(h) && now.Sub(h.failed) > patience {
+		if project := h.claim.Namespace; k.hasChanged(h) && h.mayRetry(now) {
 			changed[project] = append(changed[project], h)
 			due[project] = due[project] || isDue(h.claim.CreationTimestamp.Time, cmp.Or(h.tried, h.newest().at), now)
 		}
@@ -148,12 +155,16 @@ func (k *keeper) observe(now time.Time) {
 		if err == nil && claim.Status.Phase == v1.ClaimBound && volume.Kind(pv) == volume.KindReplicated && volume.Home(pv) == k.Self {
 			h.volume = volume.Name(pv)
 		}
-		if _, own := k.schedule(claim); own || folder.StatusOf(claim).State != folder.Attached || claim.DeletionTimestamp != nil {
+		if _, own := k.schedule(claim); own || !isAttached(claim) || claim.DeletionTimestamp != nil {
 			h.ended = cmp.Or(h.ended, now)
 		} else {
 			h.ended = time.Time{}
 		}
 	}
+}
+
+func isAttached(claim *v1.PersistentVolumeClaim) bool {
+	return folder.StatusOf(claim).State == folder.Attached
 }
 
 // schedule is the user's own for a claim.

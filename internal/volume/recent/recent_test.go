@@ -99,6 +99,14 @@ func TestAMistakeCanBeUndoneForTwoDays(t *testing.T) {
 	}
 }
 
+func TestANewFolderHasAPointAtOnce(t *testing.T) {
+	s := newSite(t)
+	s.must(s.keeper.reconcile(s.Context(), s.now))
+	if has := s.after(30*time.Minute, true); len(has) != 4 || has[0] != "photos" {
+		t.Errorf("got %v", has)
+	}
+}
+
 func TestPointsGiveWay(t *testing.T) {
 	for name, change := range map[string]func(*site){
 		"half of the room is gone": func(s *site) { s.room = 49 << 30 },
