@@ -1,7 +1,6 @@
 package bindmount
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -44,15 +43,9 @@ func inNamespace(namespace *os.File, do func([]*mountinfo.Info) error) error {
 		return err
 	}
 	defer proc.Close()
-	return thread.Run(func() (err error) {
-		if err := unix.Unshare(unix.CLONE_FS); err != nil {
-			return os.NewSyscallError("unshare", err)
-		}
-		if namespace != nil {
-			err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNS)
-		}
-		if err := cmp.Or(err, proc.Chdir()); err != nil {
-			return fmt.Errorf("enter a mount namespace: %w", err)
+	return enter(namespace, func() error {
+		if err := proc.Chdir(); err != nil {
+			return err
 		}
 		file, err := os.Open("thread-self/mountinfo")
 		if err != nil {
@@ -64,5 +57,19 @@ func inNamespace(namespace *os.File, do func([]*mountinfo.Info) error) error {
 			return err
 		}
 		return do(table)
+	})
+}
+
+// enter calls do on a thread that has a working directory of its own, in a mount namespace; nil: in this one.
+func enter(namespace *os.File, do func() error) error {
+	return thread.Run(func() error {
+		err := unix.Unshare(unix.CLONE_FS)
+		if err == nil && namespace != nil {
+			err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNS)
+		}
+		if err != nil {
+			return fmt.Errorf("enter a mount namespace: %w", err)
+		}
+		return do()
 	})
 }
