@@ -8,11 +8,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	corelisters "k8s.io/client-go/listers/core/v1"
-	storagehelpers "k8s.io/component-helpers/storage/volume"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
-	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -67,17 +65,16 @@ func isRunning(pod *corev1.Pod) bool {
 // ownReprieve ignores the pod's affinity to other pods.
 func (t triage) ownReprieve(pod *corev1.Pod) reprieve {
 	volumes, held := t.inherited(pod)
-	owner := metav1.GetControllerOfNoCopy(pod)
-	switch fenced, replicated := t.fenced(pod), slices.ContainsFunc(volumes, isReplicated); {
+	switch fenced := t.fenced(pod); {
 	case !isRunning(pod) || !held:
 		return noReprieve
 	case fenced && !slices.ContainsFunc(t.sharing(pod), t.movable):
 		return untilPlaceable
-	case fenced && replicated:
+	case fenced && slices.ContainsFunc(volumes, isReplicated):
 		return untilPromoted
 	case fenced:
 		return untilFenced
-	case !t.movable(pod), isReplica(pod) && (replicated || owner.Kind == "StatefulSet"):
+	case isReplica(pod) && t.stranded(pod):
 		return untilPlaceable
 	}
 	return noReprieve
@@ -110,15 +107,7 @@ func (t triage) inherited(pod *corev1.Pod) (volumes []*corev1.PersistentVolume, 
 }
 
 // movable is false for a replica that no other node suits.
-func (t triage) movable(pod *corev1.Pod) bool {
-	volumes, _ := t.inherited(pod)
-	return !isReplica(pod) || slices.ContainsFunc(t.nodes, func(n *corev1.Node) bool {
-		return n.Name != pod.Spec.NodeName && placement.Suits(pod, n) == nil &&
-			!slices.ContainsFunc(volumes, func(pv *corev1.PersistentVolume) bool {
-				return !isReplicated(pv) && storagehelpers.CheckNodeAffinity(pv, n.Labels) != nil
-			})
-	})
-}
+func (t triage) movable(pod *corev1.Pod) bool { return !isReplica(pod) || t.placeable(pod) }
 
 // sharing returns a pod, and all that are connected to it by volumes. It holds them up as long as it stays.
 func (t triage) sharing(pod *corev1.Pod) []*corev1.Pod {
