@@ -28,6 +28,7 @@ func (u *upgrade) refuseApart(ctx context.Context) error {
 		pod := v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: u.Namespace}, Spec: d.Spec.Template.Spec}
 		var others []v1.Pod
 		for _, ref := range claimref.All(&pod, u.Namespace) {
+			others = append(others, u.merger.podsJoining(ref)...)
 			if own := site.Claims[ref]; !strings.Contains(ref, "/") && (own == nil || len(claimref.Borrowers(own)) == 0) {
 				continue
 			}

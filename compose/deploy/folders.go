@@ -135,6 +135,7 @@ func (u *upgrade) chooseFolders(ctx context.Context, sources []binds.Source) (ma
 		Namespace: u.Namespace, Directory: u.model.WorkingDir, Site: site, Entries: entries, Pods: pods.Items,
 		Lendable: lendable, Outdated: u.survey.WithoutBorrowing(),
 		IsOriginal: translate.IsOfPath, Agreed: u.options.Folders == compose.LiveFolders, Agrees: u.options.Agrees,
+		Restarts: u.options.Restarts,
 		Disk: &binds.Machine{
 			DataDir: u.client.DataDir, Directory: u.model.WorkingDir, Exposed: dirs,
 			Room: func(path string) (folder.Pool, error) { return u.roomFor(ctx, path) },

@@ -50,6 +50,8 @@ type upgrade struct {
 	leaving, others []*workload
 	// moving are the paths, by their claims, that take the place of other live folders.
 	moving map[string]twin
+	// merger has the folders of other projects that become parts of this one's.
+	merger merger
 	// armed are the Checkpoints of this update.
 	armed []checkpoint.Ref
 	// begun: a workload may have been written.
@@ -166,6 +168,9 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 	if err := u.filler().Prepare(ctx, u.plan, u.survey.Site.Claims); err != nil {
 		return nil, err
 	}
+	if err := u.planMerger(ctx); err != nil {
+		return nil, err
+	}
 	if err := errors.Join(u.refuseOtherWriters(), u.refuseApart(ctx)); err != nil {
 		return nil, err
 	}
@@ -275,11 +280,13 @@ func (u *upgrade) beforeStart(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := u.registerFolders(ctx); err != nil {
-		return err
-	}
-	if err := u.filler().Run(ctx, u.plan); err != nil {
-		return err
-	}
-	return u.attachFolders(ctx)
+	return u.merge(ctx, func() error {
+		if err := u.registerFolders(ctx); err != nil {
+			return err
+		}
+		if err := u.filler().Run(ctx, u.plan); err != nil {
+			return err
+		}
+		return u.attachFolders(ctx)
+	})
 }

@@ -39,6 +39,9 @@ type UpOptions struct {
 	// [compose.RemoteFolders].
 	Folders string
 	Agrees  func(path string) bool
+	// Restarts is as Agrees, for a directory that has live folders of other projects in it. These become parts of it, for
+	// which their services are recreated.
+	Restarts func(path string, projects []string) bool
 	// Started, if not nil, is called when the containers have.
 	Started func(*compose.Plan)
 	// Amend, if not nil, may change the plan before it is tried. BeforeStart runs when all but the workloads is applied.

@@ -60,6 +60,16 @@ func (s *Survey) readRecord(ctx context.Context) error {
 	return nil
 }
 
+// EditFolders changes what a project has recorded of its folders, if it has a record.
+func EditFolders(ctx context.Context, api corev1.CoreV1Interface, namespace string, edit func(*compose.Folders)) error {
+	s := &Survey{api: api, options: Options{Namespace: namespace}}
+	if err := s.readRecord(ctx); err != nil || s.record.stored == nil {
+		return err
+	}
+	edit(&s.record.Folders)
+	return s.writeRecord(ctx)
+}
+
 func (s *Survey) readPodSecurity(ctx context.Context) error {
 	namespace, err := s.api.Namespaces().Get(ctx, s.options.Namespace, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {

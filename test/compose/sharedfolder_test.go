@@ -57,6 +57,38 @@ func TestSharedFolder(t *testing.T) {
 		"where a container may have made it")
 }
 
+// The project with the outermost directory may come last: the folders of the others become parts of it.
+func TestSharedFolderInAnyOrder(t *testing.T) {
+	t.Parallel()
+	const service = `{image: "localhost/busybox:1", command: [sleep, infinity], stop_grace_period: 0s, restart: always, volumes: [%q]}`
+	outer := newProject(t, "library", map[string]string{
+		"media/films/old": "old\n", "compose.yaml": fmt.Sprintf("services: {app: "+service+"}", "./media:/media"),
+	})
+	films := filepath.Join(outer.dir, "media/films")
+	const job = `{image: "localhost/busybox:1", command: [touch, /films/scanned], volumes: [%q]}`
+	inner := newProject(t, "ripper", map[string]string{
+		"compose.yaml": fmt.Sprintf("services: {app: "+service+", scan: "+job+"}", films+":/films", films+":/films"),
+	})
+	reader := newProject(t, "viewer", map[string]string{"compose.yaml": fmt.Sprintf("services: {app: "+service+"}", films+":/films:ro")})
+	inner.must("up", "-d", "--folders=live")
+	reader.must("up", "-d")
+	inner.sh("app", "echo one >/films/new")
+	contains(t, outer.must("up", "-d", "--folders=live"), "becomes a part of", "survives")
+	defer labtest.NoRetry(t)
+	outer.sh("app", "ln /media/films/new /media/link; echo two >>/media/link")
+	for _, p := range []*project{inner, reader} {
+		cluster.Must(t, "h1", "rookery", "-n", p.name, "rollout", "status", "deployment/app")
+		labtest.HasData(t, p.sh("app", "cat /films/old /films/new"), "old\none\ntwo")
+	}
+	contains(t, reader.sh("app", "touch /films/no 2>/dev/null || echo refused"), "refused")
+	contains(t, inner.must("up", "-d", "app"), "survives")
+	inner.sh("app", "echo three >>/films/new")
+	for _, p := range []*project{outer, inner, reader} {
+		p.must("down")
+	}
+	labtest.HasData(t, cluster.Must(t, "h1", "sh", "-c", `mountpoint -q "$0" || cat "$0/link"`, filepath.Dir(films)), "one\ntwo\nthree")
+}
+
 // A backup that is up first keeps no folder from being replicated, and reads its current files.
 func TestBackupAboveAProject(t *testing.T) {
 	t.Parallel()

@@ -71,3 +71,14 @@ func (s *session) accept(ctx context.Context, file string, gains []string) error
 	}
 	return nil
 }
+
+// restartAsker returns [deploy.UpOptions.Restarts].
+func (s *session) restartAsker(ctx context.Context) func(string, []string) bool {
+	if !s.yes && !s.canAsk() {
+		return nil
+	}
+	return func(path string, projects []string) bool {
+		return s.yes || isYes(s.ask(ctx, fmt.Sprintf("Replicate %s, and share it with %s? Their services have parts of it, "+
+			"and are down while it is copied. [y/N] ", printable.Text(path), strings.Join(projects, ", "))))
+	}
+}

@@ -63,7 +63,7 @@ logs, and Ctrl-C stops the containers.`,
 		u.Services, u.Images, u.Wait.Timeout = args, u.images.options(s), time.Duration(u.waitSeconds)*time.Second
 		u.RemoveOrphans = u.RemoveOrphans || !f.Changed("remove-orphans") && isSet(model, "COMPOSE_REMOVE_ORPHANS")
 		u.IgnoreOrphans = isSet(model, "COMPOSE_IGNORE_ORPHANS")
-		u.Files, u.Agrees = s.collect(model), s.asker(c.Context(), s.yes)
+		u.Files, u.Agrees, u.Restarts = s.collect(model), s.asker(c.Context(), s.yes), s.restartAsker(c.Context())
 		u.Started = func(plan *compose.Plan) { s.tellSurvival(c.Context(), plan) }
 		if u.detach || u.Wait.Healthy || u.NoStart || s.dryRun {
 			return project.Up(c.Context(), model, u.UpOptions)

@@ -51,6 +51,8 @@ type Decision struct {
 	// Agreed: all absolute paths may be taken over. Otherwise Agrees, unless it is nil, asks that of one.
 	Agreed bool
 	Agrees func(path string) bool
+	// Restarts is as Agrees, for a path that has the folders of other projects in it.
+	Restarts func(path string, projects []string) bool
 
 	sources []Source
 }
@@ -271,6 +273,9 @@ func (d Decision) whyStays(s found, before compose.Folder) (string, error) {
 		return why, nil
 	} else if s.is.HasProjects && !s.Written && before.Top == "" { // else a backup that is up first would own them all
 		return "it contains other projects", nil
+	}
+	if why, has, err := d.whyStaysAround(s, before); has {
+		return why, err
 	}
 	absolute, known := path.IsAbs(s.Key), slices.ContainsFunc(d.Entries, func(e folder.Entry) bool {
 		return e.Namespace == d.Namespace && e.Path == s.is.Path

@@ -56,6 +56,12 @@ func TestDecide(t *testing.T) {
 			}
 		}
 	}
+	around := func(agrees bool) func(*Decision) {
+		return func(d *Decision) {
+			lends(folder.Attached, false)(d)
+			d.Restarts = func(_ string, projects []string) bool { return agrees && strings.Join(projects, " ") == "tv" }
+		}
+	}
 	third := func(path string) folder.Entry {
 		return folder.Entry{Namespace: "dl", Claim: "c", Path: path, State: folder.Attached}
 	}
@@ -84,6 +90,17 @@ func TestDecide(t *testing.T) {
 		{"at home elsewhere", "/srv/db", "copy", func(d *Decision) { d.Site.Homes = compose.Homes{{Path: "/srv/db", Peers: []string{"b"}}} }},
 		{"borrowed", "/srv/m /srv/m/a.conf ../srv/m/a", "tv/c+ tv/c+a.conf tv/c+a", lends(folder.Attached, false)},
 		{"above another project's", "../srv /srv/m", "stays stays", lends(folder.Attached, false)},
+		{"which may restart", "../srv ../srv/m", "../srv+ ../srv+m", around(true)},
+		{"or may not", "../srv", "stays", around(false)},
+		{"and a pod has another part", "../srv", "stays", func(d *Decision) {
+			around(true)(d)
+			binds("/srv/n")(d)
+			d.Pods[0].Namespace = "dl"
+		}},
+		{"above whole projects", "../stacks", "stays", func(d *Decision) {
+			around(true)(d)
+			d.Entries[0].Path = "/stacks/tv/data"
+		}},
 		{"of a project that is down", "../srv/m/a", "../srv/m/a+", lends(folder.Released, false)},
 		{"borrowed again", "../srv/m/a", "tv/c+a", lends(folder.Released, true)},
 		{"borrowed, of a lost machine", "../srv/m/a", "tv/c+a", lends("", true)},
