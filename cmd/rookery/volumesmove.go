@@ -21,7 +21,9 @@ their peers. Its pods are restarted; those of a local volume wait while it is
 copied. The peers go on if the command ends; to call that off, name the old pool.
 
 The path of a live folder stands for its claim. With neither a peer nor --pool, its
-volume moves to the disk that the folder is on, which gets a pool if it has none.`,
+volume moves to the disk that the folder is on, which gets a pool if it has none.
+A move waits for programs with open files in the folder before it stops a pod, and
+Ctrl-C then calls it off. A project that you move off its folder's peer stays away.`,
 		Example: `  rookery volumes move shop/data-postgres-0 pi3
   rookery volumes move data-postgres-0 pi3 -n shop --timeout 1d
   rookery volumes move shop/photos --pool big

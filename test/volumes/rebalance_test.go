@@ -83,6 +83,7 @@ func TestAMachineGetsItsShareAgain(t *testing.T) {
 		t.Errorf("the generations of the ReplicaSets are %s", got)
 	}
 	t.Run("volume", func(t *testing.T) { moveAVolume(t, c) })
+	t.Run("folder", func(t *testing.T) { returnToAFolder(t, c) })
 }
 
 func moveAVolume(t *testing.T, c *labtest.Cluster) {
@@ -96,4 +97,29 @@ func moveAVolume(t *testing.T, c *labtest.Cluster) {
 	labtest.Shows(t, c.Lab, 0, "h1", "rookery rebalance --yes", "default/db-0 has moved to h3")
 	defer labtest.NoRetry(t)
 	labtest.Shows(t, c.Lab, labtest.Patience, "h1", "rookery exec db-0 -- cat /data/log", "started\nstarted")
+}
+
+// A project returns to its folder after a drain, but not after a move. The drain waits for an open file.
+func returnToAFolder(t *testing.T, c *labtest.Cluster) {
+	const file = `services: {app: {image: "localhost/busybox:1", restart: always, stop_grace_period: 0s, volumes: ["./data:/data"],
+  command: [sh, -c, "echo started >>/data/log; exec sleep infinity"]}}`
+	dir := t.TempDir()
+	do := func(script string) string {
+		t.Helper()
+		return c.Must(t, "h1", "timeout", "5m", "bash", "-ec", `cd "$0"; exec 2>&1
+at() { until rookery -n home get pods -o wide | grep " 1/1 .* $1 "; do sleep 0.5; done; }
+bound() { until test "$(stat -fc %T data)" = btrfs; do sleep 0.2; done; }
+`+script, dir, file)
+	}
+	do(`rookery uncordon h1; echo "$1" >compose.yaml; rookery compose -p home up -d; at h1; bound`)
+	do(`exec 3<data/log; rookery drain h1 --ignore-daemonsets --force >said 2>&1 3<&- &
+until grep "bash ($$)" said; do kill -0 $!; sleep 0.2 3<&-; done; at h1; exec 3<&-; wait $!; at 'h[23]'`)
+	do(`rookery uncordon h1; at h1; bound; rookery operations | grep 'where its folder is'`)
+	do(`rookery volumes move ./data h2 | grep 'does not return'; at h2`)
+	time.Sleep(10 * time.Second) // five times rebalance-after
+	labtest.Shows(t, c.Lab, 0, "h1", "rookery -n home get pods -o wide", " h2 ")
+	do(`rookery annotate pv --all rookery.io/moved-from-; at h1; bound`)
+	defer labtest.NoRetry(t)
+	labtest.HasData(t, do(`grep -c started data/log`), "5")
+	do(`rookery compose -p home down`)
 }
