@@ -64,6 +64,8 @@ type Config struct {
 	WireGuard []string
 	// Guard is the command that kills pods when this peer is cut off, with a directory behind it.
 	Guard []string
+	// SettlePool is the command that shrinks a pool after the daemon was killed, with its directory behind it.
+	SettlePool []string
 	// Mount returns the path of the program that serves the files of a mounted volume.
 	Mount func() (string, error)
 	// Passkey is where cmd/internal/passkey is. nil: passkeys are refused.

@@ -15,7 +15,7 @@ func probed(p *Peer) abilities.Peer {
 			if !p.serving.Load() {
 				return nil
 			}
-			return &abilities.Machine{Agent: p.agent.Agent, Lease: p.holder.Lease, Prober: p.prober}
+			return &abilities.Machine{Agent: p.agent.Agent, Lease: p.holder.Lease, Prober: p.prober, Pool: p.volumes.DefaultPoolErr}
 		},
 	}
 }

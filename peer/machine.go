@@ -143,7 +143,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		Unleased: func() bool { return p.holder.Unleased() }, // the holder is made next: it needs the copies
 		Paused:   func(f podman.Freezer) bool { return p.holder.Freezes(string(f)) },
 		Lease:    func() mounts.Lease { return p.holder }, MountProgram: cfg.Mount,
-		FoldersDir: folder.Machine(cfg.DataDir).RunDir(),
+		FoldersDir: folder.Machine(cfg.DataDir).RunDir(), SettlePool: cfg.SettlePool,
 	})
 	if err != nil {
 		return err

@@ -8,10 +8,14 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/volume/btrfs"
 )
 
+// settlePoolVerb is run with the directory of a pool when the daemon has been killed.
+const settlePoolVerb = "settle-pool"
+
 // runCompanion makes this process the fencing guard or userspace WireGuard, if the daemon has started it as one of
-// these two, which outlive it, or what systemd runs before it to seal the live folders.
+// these two, which outlive it, or what systemd runs before it to seal the live folders, or what shrinks a pool after it.
 // Only with other arguments does it return.
 func runCompanion(args []string) {
 	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
@@ -23,6 +27,8 @@ func runCompanion(args []string) {
 		err = wireguard.Run(log)
 	case len(args) == 1 && args[0] == folder.SealVerb:
 		err = folder.SealAtBoot(os.Stdin, func() error { return daemon.Notify("READY=1") }, log)
+	case len(args) == 2 && args[0] == settlePoolVerb:
+		err = btrfs.Settle(args[1])
 	default:
 		return
 	}

@@ -33,6 +33,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 		Guard:     companion(guard.Verb, guard.Carried(), log), Log: log,
 		Pods: peer.Pods{LogsDir: c.PodLogsDir, Labels: c.Labels, UnsafeSysctls: c.UnsafeSysctls, Max: c.Resources.MaxPods, Images: c.Images.Policy},
 	}
+	cfg.SettlePool = []string{"/proc/self/exe", settlePoolVerb}
 	cfg.Pods.Trial = trial.Program()
 	cfg.ManualFirewall = c.ManualFirewall
 	cfg.Pods.DockerSocket = dockersocket.Program

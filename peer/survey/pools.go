@@ -54,6 +54,11 @@ func (t *site) poolProblems() (all []admin.Problem) {
 		id, what := poolID(p), "pool "+p.Name+" of peer "+p.Peer
 		switch {
 		case p.Name == "":
+		case p.ReadOnly:
+			all = append(all, admin.Problem{ID: id, Severity: admin.Critical, What: what + " cannot be used: " + p.Fault,
+				Do: fmt.Sprintf("free space on the disk of %s. The pool's pods are restarted, and it is mounted again by itself. "+
+					"If this lasts, delete its pods that have no controller, and end programs that have its files open; or reboot %s",
+					p.Dir, p.Peer)})
 		case p.Fault != "":
 			problem := admin.Problem{
 				ID: id, What: what + " cannot be used: " + p.Fault,
@@ -75,7 +80,7 @@ func (t *site) poolProblems() (all []admin.Problem) {
 				What: what + ` is nearly full: a volume that keeps growing gets "disk quota exceeded", so that the others can write`,
 				Do:   "free 1 GiB on its disk or in its volumes, whose sizes `rookery volumes` shows, or move a volume away"})
 		}
-		all = append(all, limitProblems(p, what)...)
+		all = slices.Concat(all, limitProblems(p, what), imageProblems(p, what))
 		for _, m := range p.Moves {
 			if m.Stuck != "" {
 				all = append(all, admin.Problem{
@@ -85,6 +90,26 @@ func (t *site) poolProblems() (all []admin.Problem) {
 				})
 			}
 		}
+	}
+	return all
+}
+
+// imageProblems are those of the image file of a pool that works, which is called what.
+func imageProblems(p inventory.Pool, what string) (all []admin.Problem) {
+	if !p.TurnedReadOnly.IsZero() && !p.ReadOnly {
+		all = append(all, admin.Problem{
+			ID: poolID(p) + "/remounted",
+			What: fmt.Sprintf("%s was read-only at %s, and is mounted again: writes that its pods had not synced are lost",
+				what, p.TurnedReadOnly.UTC().Format("2006-01-02 15:04 MST")),
+			Do: "check `df -h` and `journalctl -k` on " + p.Peer + " for a full or failing disk. This warning ends after a day",
+		})
+	}
+	if p.ResizeFault != "" {
+		all = append(all, admin.Problem{
+			ID: poolID(p) + "/size", Patience: catchUp, Early: admin.Hidden,
+			What: "the size of " + what + " does not follow its disk: " + p.ResizeFault,
+			Do:   "it is retried automatically; if this lasts, " + admin.ReadLog(p.Peer),
+		})
 	}
 	return all
 }

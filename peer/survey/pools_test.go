@@ -3,8 +3,11 @@ package survey
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/rundigitalplatform/rookery/copies"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 func TestLimitProblems(t *testing.T) {
@@ -35,6 +38,22 @@ func TestTheSuggestedSizeIsNotNearlyFull(t *testing.T) {
 	for used, want := range map[int64]int64{108: 240, 120: 240, 215: 240, 217: 360, 320: 360, 350: 480} {
 		if got := roomy(120<<20, used<<20) >> 20; got != want {
 			t.Errorf("for %d MiB in 120: %d, want %d", used, got, want)
+		}
+	}
+}
+
+func TestImageProblems(t *testing.T) {
+	at := time.Date(2026, 5, 1, 9, 30, 0, 0, time.UTC)
+	for want, pool := range map[string]inventory.Pool{
+		"default: pool default of peer h1 cannot be used: why. free space":          {Fault: "why", ReadOnly: true, TurnedReadOnly: at},
+		"/remounted: pool default of peer h1 was read-only at 2026-05-01 09:30 UTC": {TurnedReadOnly: at},
+		"/size: the size of pool default of peer h1 does not follow its disk: why":  {ResizeFault: "why"},
+	} {
+		pool.Name = "default"
+		one := site{inventories: map[string]copies.Inventory{"h1": {Pools: []inventory.Pool{pool}}}}
+		one.Peers = map[string]lifecycle.Peer{"h1": {}}
+		if got := one.poolProblems(); len(got) != 1 || !strings.Contains(got[0].ID+": "+got[0].What+". "+got[0].Do, want) {
+			t.Errorf("got %+v, want %s", got, want)
 		}
 	}
 }

@@ -103,7 +103,7 @@ func (v *Volumes) openReplicated(dir string) (pools.Store, error) {
 		if err != nil {
 			return nil, err
 		}
-		store, err := btrfs.Open(btrfs.Config{Dir: dir, Log: v.log, Reserve: reserve, Freeze: v.freeze})
+		store, err := btrfs.Open(btrfs.Config{Dir: dir, Log: v.log, Reserve: reserve, Freeze: v.freeze, Settle: v.cfg.SettlePool})
 		if !errors.Is(err, btrfs.ErrUnsupported) {
 			return store, err
 		}
@@ -131,3 +131,6 @@ func (v *Volumes) Opened(pv *v1.PersistentVolume) (store volume.Store, walks boo
 	}
 	return v.pools.Local(), true
 }
+
+// DefaultPoolErr is why the default pool's replicated volumes cannot be used; nil: they can. It touches no disk.
+func (v *Volumes) DefaultPoolErr() error { return v.pools.DefaultAway() }

@@ -104,6 +104,8 @@ type Config struct {
 	// Lease and MountProgram are Lease and Program of [mounts.Config].
 	Lease        func() mounts.Lease
 	MountProgram func() (string, error)
+	// SettlePool is [btrfs.Config.Settle].
+	SettlePool []string
 	// FoldersDir is the run directory of live folders.
 	FoldersDir string
 	// Operations lock the claim of an import or a move between pools; nil: nothing does.

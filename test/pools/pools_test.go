@@ -131,6 +131,7 @@ func (s site) move() {
 	s.sh("h3", `rookery patch pvc db -p '{"spec":{"volumeAttributesClassName":"big"}}'`)
 	s.sh("h1", "timeout 120 sh -c \"until [ -e $D/replicated/pool/read-moving ]; do sleep 0.02; done\"")
 	s.must(s.Kill(s.t.Context(), "h1"))
+	s.until("h1", sparseness(s.VolumeDir("h1")), "allocated")
 	s.must(s.Start(s.t.Context(), "h1"))
 	s.until("h3", "rookery get pvc db -o jsonpath={.status.currentVolumeAttributesClassName}", "big")
 	defer labtest.NoRetry(s.t)
@@ -222,4 +223,29 @@ func (s site) remove() {
 	s.reads("photos", "fourth")
 	s.reads("cache", "first")
 	s.until("h3", "rookery status", "asks for pool big, which its peer h1 does not have")
+}
+
+// sparseness is the command that says whether the image in a directory is longer than what it has on its disk.
+func sparseness(dir string) string {
+	return fmt.Sprintf("set -- $(stat -c '%%s %%b' %s/pool.img); [ $1 -gt $(($2 * 512)) ] && echo sparse || echo allocated", dir)
+}
+
+// The disk fills up while the daemon is killed. A trim takes the place of the sparse part, which is gone by then.
+func TestAReadOnlyPoolRecovers(t *testing.T) {
+	labtest.Soak(t)
+	s := site{labtest.Start(t, "readonly", lab.Options{Peers: 1, VolumeDisks: true}), t}
+	dir := s.VolumeDir("h1")
+	s.sh("h1", "sed 's/NAME/db/g; s/CLASS/replicated/' testdata/app.yaml | rookery apply -f -")
+	s.until("h1", "rookery exec deploy/db -- sh -c 'echo synced >/data/file; sync /data/file; cat /data/file'", "synced")
+	s.until("h1", sparseness(dir), "sparse")
+	s.must(s.Kill(t.Context(), "h1"))
+	s.until("h1", sparseness(dir), "allocated")
+	s.sh("h1", "cd "+dir+`; sync -f pool; fstrim pool
+		for size in 64M 1M 64K 4K; do while fallocate -l $size filler.$((n += 1)); do :; done; done`)
+	s.until("h1", "cd "+dir+"/pool; mktemp -d ./.XXXXXX && sync -f .", "Read-only file system")
+	s.must(s.Start(t.Context(), "h1"))
+	s.until("h1", "rookery status", "it is mounted again by itself")
+	s.sh("h1", "rm "+dir+"/filler.*")
+	s.until("h1", "rookery status", "writes that its pods had not synced are lost")
+	s.until("h1", "rookery exec deploy/db -- sh -c 'echo more >>/data/file && sync /data/file && echo $(cat /data/file)'", "synced more")
 }

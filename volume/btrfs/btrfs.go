@@ -74,6 +74,9 @@ type Config struct {
 	// of thaw may be that others have begun to use it meanwhile. It is called when one snapshot or group has several
 	// subvolumes that are being written to. nil: those are taken one after the other, and not at one moment.
 	Freeze func(ctx context.Context, name string) (thaw func() error, any bool, err error)
+	// Settle is a command that calls [Settle] with a directory behind it. It is run if this process ends without
+	// [Store.Close]. nil: the pool then stays larger than what is allocated, and a full disk can make it read-only.
+	Settle []string
 }
 
 // Store is a [volume.GroupSnapshotter] and a [volume.Meter].
@@ -104,6 +107,7 @@ type Store struct {
 	meter     *meter
 
 	rationed  atomic.Bool
+	unsized   atomic.Pointer[error]
 	reserve   int64        // see [Config]
 	reclaimed atomic.Int64 // what the pool had been written at the last [Store.reclaim]
 
@@ -119,7 +123,8 @@ var (
 // Open finds the volumes in a directory again, or begins with none. What was half done when the
 // machine or the daemon went down is taken away. One process at a time may have them open.
 //
-// It never puts a new pool in the place of one that is damaged: the error says what to do.
+// It never puts a new pool in the place of one that is damaged: the error says what to do. The error is EROFS for a
+// pool that btrfs has made read-only, until that is unmounted and nobody has its files open.
 func Open(cfg Config) (*Store, error) { return openStore(cfg, countEvery) }
 
 func openStore(cfg Config, countEvery time.Duration) (*Store, error) {
@@ -170,23 +175,33 @@ func openStore(cfg Config, countEvery time.Duration) (*Store, error) {
 		if _, err := s.chooseLaziness(); err != nil { // watchCount tries again
 			s.log.Error("the sizes of volumes may not hold", "err", err)
 		}
-		s.watchPool(ctx, p, shrinkAfter*countEvery)
+		s.watchPool(ctx, p, shrinkAfter*countEvery, cfg.Settle)
 	}
 	s.done.Go(func() { s.watchCount(ctx, countEvery) })
 	return s, nil
 }
 
 // watchPool returns when an elastic pool has its size, which the first pod may ask for.
-func (s *Store) watchPool(ctx context.Context, p *pool, patience time.Duration) {
+func (s *Store) watchPool(ctx context.Context, p *pool, patience time.Duration, settle []string) {
 	looked := make(chan struct{})
 	if p.elastic != nil {
 		p.elastic.store, p.elastic.shrinker = s, shrinker{patience: patience, since: time.Now()}
+		p.elastic.standby = standby{command: settle, dir: p.dir}
 		defer func() { <-looked }()
 	}
+	first := sync.OnceFunc(func() { close(looked) })
 	s.done.Go(func() {
 		defer p.gauge.close()
-		p.watch(ctx, sync.OnceFunc(func() { close(looked) }))
+		p.watch(ctx, func(err error) { s.unsized.Store(&err); first() })
 	})
+}
+
+// ResizeErr is why the pool did not get the size that it should have, at the last attempt. It does not block.
+func (s *Store) ResizeErr() error {
+	if err := s.unsized.Load(); err != nil && !errors.Is(*err, errDiskFull) { // which [Room] shows
+		return *err
+	}
+	return nil
 }
 
 // Close ends what the store does by itself. The files of volumes stay where they are, for the pods that have them mounted.

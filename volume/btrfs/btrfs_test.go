@@ -13,7 +13,10 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/volumetest"
 )
 
-func TestMain(m *testing.M) { os.Exit(volumetest.Main(m)) }
+func TestMain(m *testing.M) {
+	helperRole(os.Args[1:])
+	os.Exit(volumetest.Main(m))
+}
 
 // small is a pool that btrfs can just work with: 47 MB can be written to it. The test runs beside
 // others from here on, because most of its time it waits for the disk.

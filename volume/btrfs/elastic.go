@@ -47,6 +47,7 @@ type elastic struct {
 	told     layout // for which the kernel has its sizes of chunks
 	shrinker shrinker
 	sharer   sharer
+	standby  standby
 }
 
 // fit does what the pool needs now. It returns how much data can be written before that is needed again.
@@ -69,7 +70,10 @@ func (e *elastic) fit(ctx context.Context, free room, spare int64) (int64, error
 		held = 0
 	}
 	cut := e.shrinker.look(ctx, e, now, l, free.data-(l.size-l.end), spare)
-	next := l.next(spare, held, cut)
+	next, unguarded := l.next(spare, held, cut), e.standby.ensure()
+	if unguarded != nil {
+		next.size = min(next.size, next.reserved)
+	}
 	err := e.change(l, next)
 	if errors.Is(err, errBusy) && e.shrinker.active {
 		err = nil
@@ -77,9 +81,9 @@ func (e *elastic) fit(ctx context.Context, free room, spare int64) (int64, error
 		e.told, err = next, setChunkSizes(e.store.sysfs, next)
 	}
 	if err != nil || e.sharer.low && held == 0 && next.size <= next.reserved {
-		return math.MaxInt64, err // nothing more can be done for writers
+		return math.MaxInt64, errors.Join(unguarded, err) // nothing more can be done for writers
 	}
-	return free.data + min(next.reserved, next.size) - l.size, nil
+	return free.data + min(next.reserved, next.size) - l.size, unguarded
 }
 
 func (e *elastic) readChunks() error {
@@ -88,6 +92,7 @@ func (e *elastic) readChunks() error {
 
 // settle leaves the file system no more than is reserved, for the time in which nobody watches the disk.
 func (e *elastic) settle() error {
+	defer e.standby.dismiss()
 	e.shrinker.job.wait()
 	free, err := e.gauge.room()
 	if err = errors.Join(err, e.readChunks()); err == nil {

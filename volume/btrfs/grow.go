@@ -61,11 +61,11 @@ func pause(free room) time.Duration {
 // longPause is the longest. It costs nothing, and soon enough finds that the disk has room again.
 const longPause = 5 * time.Second
 
-// watch gives the image the size that it needs, until ctx ends. It calls looked after each time.
-func (p *pool) watch(ctx context.Context, looked func()) {
+// watch gives the image the size that it needs, until ctx ends. It calls looked after each time, with its error.
+func (p *pool) watch(ctx context.Context, looked func(error)) {
 	for failed := false; ctx.Err() == nil; {
 		wait, err := p.look(ctx)
-		if looked(); err != nil && !failed {
+		if looked(err); err != nil && !failed {
 			p.log.Error("the pool of volumes cannot change its size", "image", p.image, "err", err)
 		}
 		failed = err != nil

@@ -160,14 +160,14 @@ func (p *pool) open() error {
 func (p *pool) adopt(f imageFiles) error {
 	var top, image unix.Stat_t
 	all, unread := chunksOf(f.top)
-	err := errors.Join(unread, unix.Fstat(int(f.top.Fd()), &top), unix.Fstat(int(f.image.Fd()), &image))
+	allocated, unknown := reservation(p.image, all)
+	err := errors.Join(unread, unknown, unix.Fstat(int(f.top.Fd()), &top), unix.Fstat(int(f.image.Fd()), &image))
 	if err != nil {
 		return err
 	}
 	p.mounted, p.reserved = top.Dev, image.Size/loopBlock*loopBlock
 	if p.step == 0 && canBeElastic(p.top) {
-		p.elastic = &elastic{pool: p, chunks: all}
-		p.reserved = max(min(image.Blocks*512>>20<<20, p.reserved), all.end)
+		p.elastic, p.reserved = &elastic{pool: p, chunks: all}, allocated
 	}
 	if err := whole(f.image, p.reserved); err != nil {
 		return fmt.Errorf("allocate all of %s: %w: free disk space", p.image, err)
@@ -191,16 +191,22 @@ func (p *pool) mount(device string) error {
 	switch {
 	case errors.Is(err, unix.ENODEV):
 		return errors.New("this kernel has no btrfs (try `modprobe btrfs`)")
+	case err != nil && hasBtrfs(device), err == nil && is && !writable:
+		return fmt.Errorf("btrfs has made %s a %w, and programs still use that", p.image, unix.EROFS)
 	case err != nil:
 		return &DamagedError{Image: p.image, Err: err}
 	case err2 != nil:
 		return err2
 	case !is:
 		return fmt.Errorf("something else than %s is mounted at %s: unmount it", p.image, p.top)
-	case !writable:
-		return &DamagedError{Image: p.image, Err: errors.New("btrfs has made it read-only")}
 	}
 	return nil
+}
+
+// hasBtrfs tells whether the kernel still has the file system of a device, as after a lazy unmount.
+func hasBtrfs(device string) bool {
+	found, _ := filepath.Glob("/sys/fs/btrfs/*/devices/" + filepath.Base(device)) // the pattern is valid
+	return len(found) > 0
 }
 
 // DamagedError is that an image is there and cannot be used. Nothing has been changed.

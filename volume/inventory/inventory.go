@@ -163,6 +163,11 @@ type Pool struct {
 	Stalling  []string `json:"stalling,omitempty"`
 	Uncounted bool     `json:"uncounted,omitempty"` // size limits do not hold until btrfs has counted again
 	Rationed  bool     `json:"rationed,omitempty"`  // it is nearly full, so volumes without a size limit have one
+	// ReadOnly: its Fault began with btrfs making itself read-only, and ends with a new mount.
+	ReadOnly bool `json:"readOnly,omitempty"`
+	// TurnedReadOnly is when that was found, if it lasts or was within the last day.
+	TurnedReadOnly time.Time `json:"turnedReadOnly,omitzero"`
+	ResizeFault    string    `json:"resizeFault,omitempty"` // why its image does not get the size that it should have
 }
 
 // PoolMove is data that is to go to another pool of its peer.

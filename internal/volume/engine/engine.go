@@ -52,6 +52,7 @@ type Quotas interface {
 // Space tells what is done, and can be, about a pool that is nearly full. Package btrfs has the contracts.
 type Space interface {
 	Rationed() bool
+	ResizeErr() error
 	Replaced(ctx context.Context, name, id string) (replaced, shared int64, err error)
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -53,17 +54,19 @@ func (e awayError) Is(target error) bool { return target == volume.ErrPoolAway }
 // disk is one pool.
 type disk struct {
 	cfg           Config
-	name, dir, id string // the default pool has no id, and is not watched: its faults are those of the peer
+	name, dir, id string // the default pool has no id; see [disk.checkDefault]
 	local         *directory.Store
 	watched       sync.Once
 	checked       chan struct{} // is closed when fault is first known
 	removed       chan struct{}
 
-	opening sync.Mutex // held while the store is opened or closed
-	unwatch func()     // ends [freezeorder.Keep] for the store that is open; guarded by opening
+	opening sync.Mutex  // held while the store is opened or closed
+	unwatch func()      // ends [freezeorder.Keep] for the store that is open; guarded by opening
+	refused atomic.Bool // the last attempt to open the store has found it read-only
 	mu      sync.Mutex
 	store   Store // nil: it is not open
 	fault   error
+	outage  outage
 }
 
 func newDisk(cfg Config, name string, e entry) *disk {
@@ -176,7 +179,7 @@ func (d *disk) open(create bool) (Store, error) {
 		return store, nil
 	}
 	store, err := d.cfg.Open(d.replicatedDir())
-	if err != nil {
+	if d.refused.Store(errors.Is(err, unix.EROFS)); err != nil {
 		if isNew && d.id != "" { // its empty directories would be taken for a damaged store; others cannot go so
 			_, _ = os.Remove(filepath.Join(d.replicatedDir(), "pool")), os.Remove(d.replicatedDir())
 		}
@@ -264,7 +267,7 @@ func (d *disk) await() error {
 // usable is asked before each use of the pool: its disk may have been unmounted since the last check.
 func (d *disk) usable() error {
 	if d.id == "" {
-		return nil
+		return d.failure()
 	}
 	if err := d.await(); err != nil {
 		return err
@@ -279,7 +282,9 @@ func (d *disk) usable() error {
 func (d *disk) setFault(fault error) {
 	d.mu.Lock()
 	was := d.fault
-	d.fault = fault
+	if d.fault = fault; fault == nil {
+		d.outage.lasts = false
+	}
 	select {
 	case <-d.checked:
 	default:
@@ -313,7 +318,7 @@ func (d *disk) watch(ctx context.Context) {
 		case <-silent.C:
 			if time.Since(answered) < fitness.Grace && writable.Excuse() != "" {
 				silent.Reset(checkEvery)
-			} else {
+			} else if d.id != "" {
 				d.setFault(errSilent)
 			}
 		case <-next:
@@ -330,11 +335,16 @@ func (d *disk) watch(ctx context.Context) {
 
 // check opens the store of a disk that works, and releases that of one that does not. It writes nothing.
 func (d *disk) check(writable fitness.Probe) error {
+	if d.id == "" {
+		return d.checkDefault()
+	}
 	err := d.identify()
 	if err == nil {
 		switch found := writable.Check(); {
 		case found == writable.Hangs:
 			return errSilent
+		case found.Cause != "" && d.imageReadOnly():
+			err = d.beginOutage()
 		case found.Cause != "":
 			err = errors.New(found.Cause)
 		}
@@ -345,12 +355,16 @@ func (d *disk) check(writable fitness.Probe) error {
 		}
 	}
 	if err != nil {
-		d.setFault(err) // first: a pool without a store would seem empty
-		if err := d.release(unix.MNT_DETACH); err != nil {
-			d.cfg.Log.Debug("a pool that has failed stays mounted", "pool", d.name, "err", err)
-		}
-		return err
+		return d.fail(err)
 	}
-	_, err = d.open(false)
-	return err
+	return d.reopen()
+}
+
+// fail takes the pool out of use, and returns the fault.
+func (d *disk) fail(fault error) error {
+	d.setFault(fault) // first: a pool without a store would seem empty
+	if err := d.release(unix.MNT_DETACH); err != nil {
+		d.cfg.Log.Debug("a pool that has failed stays mounted", "pool", d.name, "err", err)
+	}
+	return fault
 }

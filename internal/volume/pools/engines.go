@@ -9,6 +9,9 @@ import (
 // Replicated opens the default pool's store, and returns one for the replicated volumes of all pools. That is an
 // [engine.Set].
 func (s *Set) Replicated() (Store, error) {
+	if err := s.DefaultAway(); err != nil {
+		return nil, err
+	}
 	if _, err := s.all()[0].open(true); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -47,8 +49,8 @@ func (s *Set) Add(name, dir string) error {
 		}
 	}
 	d := newDisk(s.cfg, name, entry{Dir: dir, ID: rand.Text()})
-	if _, err := s.all()[0].open(false); err != nil {
-		return err
+	if _, err := s.all()[0].open(false); err != nil || s.DefaultAway() != nil {
+		return cmp.Or(err, s.DefaultAway())
 	}
 	found, err := d.claim()
 	if err != nil {
@@ -233,6 +235,9 @@ func (s *Set) List() (all []inventory.Pool) {
 	for _, d := range s.all() {
 		x := s.current()
 		p := inventory.Pool{Name: d.name, Dir: d.dir, Successor: x.Pools[d.name].Successor, Data: x.in(d.name)}
+		if o := d.lastOutage(); o.lasts || time.Since(o.began) < 24*time.Hour {
+			p.ReadOnly, p.TurnedReadOnly = o.lasts, o.began
+		}
 		if away, is := errors.AsType[awayError](d.failure()); is {
 			p.Fault = away.cause.Error()
 		} else if err := s.measure(d, &p); err != nil {
@@ -261,6 +266,9 @@ func (s *Set) measure(d *disk, p *inventory.Pool) (err error) {
 	}
 	if space := d.engine().Space; space != nil {
 		p.Rationed = space.Rationed()
+		if err := space.ResizeErr(); err != nil {
+			p.ResizeFault = err.Error()
+		}
 	}
 	if wear := d.engine().Wear; err == nil && wear != nil {
 		p.WrittenDailyBy, err = wear.WrittenDaily()

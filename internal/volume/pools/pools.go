@@ -111,7 +111,7 @@ func (s *Set) Run(ctx context.Context) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	for {
-		for _, d := range s.all()[1:] {
+		for _, d := range s.all() {
 			d.watched.Do(func() { watching.Go(func() { d.watch(ctx) }) })
 		}
 		select {
@@ -144,7 +144,7 @@ func (s *Set) closeStores() {
 		closing.Wait()
 	}()
 	if <-ctx.Done(); errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		s.cfg.Log.Warn("a pool is not closed in time: keep its disk from filling up until the daemon runs again")
+		s.cfg.Log.Info("a pool is not closed in time, and is shrunk after the daemon has ended")
 	}
 }
 
@@ -228,7 +228,7 @@ func (s *Set) accepting(pool string) (*disk, error) {
 func (s *Set) Of(name string) string { return s.current().home(name) }
 
 // Away says why the pool of a volume cannot be used; nil: it can, as far as is known. It touches no disk.
-func (s *Set) Away(name string) error { return s.home(name).failure() }
+func (s *Set) Away(name string) error { return s.home(name).failureOf(name) }
 
 // home is the disk that has a volume's data, if there is any.
 func (s *Set) home(name string) *disk {
@@ -236,3 +236,6 @@ func (s *Set) home(name string) *disk {
 	defer s.mu.Unlock()
 	return s.disks[s.index.home(name)]
 }
+
+// DefaultAway is [Set.Away] for the replicated volumes of the default pool.
+func (s *Set) DefaultAway() error { return s.disk(volume.DefaultPool).failure() }

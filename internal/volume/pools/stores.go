@@ -47,7 +47,10 @@ func (s *Set) choose(name, beside string) (*disk, error) {
 		pool = home.name
 	}
 	if pool == home.name || home.has(name) {
-		return home, nil
+		return home, home.failureOf(name)
+	}
+	if err := home.failure(); err != nil { // it may have the volume all the same
+		return nil, err
 	}
 	if d := s.disk(pool); d != nil && !must {
 		return d, d.usable()
@@ -122,7 +125,7 @@ func (l local) Create(ctx context.Context, name string, size int64) error {
 
 func (l local) Path(name string) (string, error) {
 	d := l.set.home(name)
-	if err := d.usable(); err != nil {
+	if err := d.usableLocally(); err != nil {
 		return "", err
 	}
 	return d.local.Path(name)
@@ -130,7 +133,7 @@ func (l local) Path(name string) (string, error) {
 
 func (l local) Used(name string) (int64, error) {
 	d := l.set.home(name)
-	if err := d.usable(); err != nil {
+	if err := d.usableLocally(); err != nil {
 		return 0, err
 	}
 	return d.local.Used(name)

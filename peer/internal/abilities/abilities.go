@@ -35,6 +35,7 @@ type Machine struct {
 	Agent  *node.Agent
 	Lease  *fence.Lease
 	Prober *network.Prober
+	Pool   func() error // why the default pool cannot be used
 }
 
 // Run probes the peer and gossips its fault, until ctx ends.
@@ -68,6 +69,7 @@ func (p Peer) diskProbes() []fitness.Probe {
 			return []disk.Place{{Path: in("raft/raft.db"), Required: p.Serving() != nil, Grows: true}}
 		}),
 		disk.Probe("its volumes", func() []disk.Place { return volumes }),
+		{Ability: fitness.Disk, Check: p.probePool},
 		disk.Probe("its containers", func() []disk.Place {
 			if p.Serving() == nil || p.Serving().Agent.EngineInfo().StoreDir == "" {
 				return nil
@@ -76,6 +78,14 @@ func (p Peer) diskProbes() []fitness.Probe {
 			return []disk.Place{{Path: dir}, {Path: filepath.Join(dir, "defaultNetworkBackend")}}
 		}),
 	}
+}
+
+// probePool keeps up the fault of a read-only pool while that is unmounted for its recovery.
+func (p Peer) probePool() fitness.Finding {
+	if p.Serving() == nil || p.Serving().Pool() == nil {
+		return fitness.Finding{}
+	}
+	return fitness.Finding{Cause: "the pool with its volumes has turned read-only"}
 }
 
 // probeEngine is patient while all containers run on: to move them would interrupt what still works.
