@@ -28,11 +28,18 @@ type pool struct {
 	mounted       uint64   // the device number of top
 	reserved      int64    // see [layout]
 	allocated     int64    // the most bytes that the image has had on the disk since it was made whole
+	// stepped is called after each step of a resize. Tests cut the power there.
+	stepped func(step string)
+}
+
+func newPool(dir string) *pool {
+	return &pool{dir: dir, image: filepath.Join(dir, "pool.img"), top: filepath.Join(dir, "pool"), stepped: func(string) {}}
 }
 
 // openPool mounts the image of a directory on top, and makes it if there is none. nil: none is needed.
 func openPool(cfg Config, top string) (*pool, error) {
-	p := &pool{log: cfg.Log, dir: cfg.Dir, image: filepath.Join(cfg.Dir, "pool.img"), top: top, step: cfg.Step, reserve: cfg.Reserve}
+	p := newPool(cfg.Dir)
+	p.log, p.top, p.step, p.reserve = cfg.Log, top, cfg.Step, cfg.Reserve
 	unlock, err := p.lock()
 	if err != nil {
 		return nil, err
@@ -153,7 +160,7 @@ func (p *pool) open() error {
 	if err := p.mount(device.Name()); err != nil {
 		return err
 	}
-	return at(p.top, func(top *os.File) error { return p.adopt(imageFiles{image, device, top}) })
+	return at(p.top, func(top *os.File) error { return p.adopt(imageFiles{image, device, top, p.stepped}) })
 }
 
 // adopt finds out how much of an image is reserved. Of an elastic one, that is what it has, and at least its chunks.

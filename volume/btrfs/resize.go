@@ -21,7 +21,10 @@ type layout struct {
 var errBusy = errors.New("a balance is running: see `btrfs balance status`")
 
 // imageFiles are a pool's image, its loop device and its top directory, open and locked.
-type imageFiles struct{ image, device, top *os.File }
+type imageFiles struct {
+	image, device, top *os.File
+	stepped            func(step string)
+}
 
 // atTop is [at] for requests that must not reach the file system below a pool that was unmounted.
 func (p *pool) atTop(do func(*os.File) error) error {
@@ -53,7 +56,7 @@ func (p *pool) withFiles(do func(imageFiles) error) error {
 		return errors.Join(fmt.Errorf("%s has no loop device any more: restart the daemon", p.image), err)
 	}
 	defer device.Close()
-	return p.atTop(func(top *os.File) error { return do(imageFiles{image, device, top}) })
+	return p.atTop(func(top *os.File) error { return do(imageFiles{image, device, top, p.stepped}) })
 }
 
 // change gives the image another layout. If the host refuses the reservation, the file system gets nothing beyond it
@@ -96,6 +99,7 @@ func (p *pool) reserveUpTo(image *os.File, end int64) error {
 	if err != nil {
 		return fmt.Errorf("allocate %d MiB more: %w: free disk space", (end-start)>>20, err)
 	}
+	p.stepped("the allocation")
 	p.reserved = end
 	p.log.Info("the pool of volumes has grown", "image", p.image, "size", end)
 	return nil
@@ -113,22 +117,30 @@ func (f imageFiles) resize(size, length int64) error {
 		if err := f.setLength(length); err != nil {
 			return err
 		}
+		defer f.stepped("the resize of btrfs")
 		return resizeTo(f.top, size)
 	}
 	if err := resizeTo(f.top, size); err != nil {
 		return err
 	}
+	f.stepped("the resize of btrfs")
 	var transaction uint64
 	if err := cmp.Or(ioctl(f.top, ioStartCommit, &transaction), ioctl(f.top, ioWaitCommit, &transaction)); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
+	f.stepped("the commit")
 	return f.setLength(length)
 }
 
 func (f imageFiles) setLength(length int64) error {
-	if err := cmp.Or(f.image.Truncate(length), f.image.Sync()); err != nil {
+	if err := f.image.Truncate(length); err != nil {
 		return err
 	}
+	f.stepped("the change of the image's length")
+	if err := f.image.Sync(); err != nil {
+		return err
+	}
+	f.stepped("the sync of the image")
 	return extend(f.device)
 }
 

@@ -78,7 +78,7 @@ func (s *standby) dismiss() {
 // leaves the file system no more than is allocated for it. It does nothing to a pool that is not mounted. If the next
 // process has opened the store already, that makes the pool larger again within seconds.
 func Settle(dir string) (err error) {
-	p := &pool{dir: dir, image: filepath.Join(dir, "pool.img"), top: filepath.Join(dir, "pool")}
+	p := newPool(dir)
 	const attempts = 30 // a balance may have to end, or a writer has just taken another chunk
 	for range attempts {
 		if err = p.shrinkToAllocated(); !errors.Is(err, errBusy) && !errors.Is(err, unix.ENOSPC) {
