@@ -216,11 +216,14 @@ func (rc *receiver) expect(ctx context.Context, d ledger.Disk, name, announced s
 	if err := json.Unmarshal([]byte(announced), &commit); err != nil {
 		return fmt.Errorf("read the commit that is to follow: %w", err)
 	}
+	if _, has := commit.Heads[name]; !has {
+		return fmt.Errorf("the commit that is to follow lacks the volume %s", name)
+	}
 	return rc.holding(ctx, func() error {
 		expectable := false
 		rc.inspect(func(v *lifecycle.View) { expectable = ledger.Expectable(v, name, commit) })
-		return d.Expect(name, expectable)
-	}, name)
+		return d.ExpectCommit(commit, expectable)
+	}, slices.Collect(maps.Keys(commit.Heads))...)
 }
 
 // commit makes snapshots that this peer has its heads, if package lifecycle accepts that.

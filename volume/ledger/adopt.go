@@ -38,7 +38,7 @@ func (d Disk) Adopt(ctx context.Context, asideFile string) error {
 	}
 	return d.Ledger.Change(func(c *Content) {
 		for name, l := range found {
-			if e := rolledForward(c.Entries[name], l.Snapshots); c.Implicit[name] && e != c.Entries[name] {
+			if e := rolledForward(c.Entries[name], c.counting(name, found)); c.Implicit[name] && e != c.Entries[name] {
 				c.Entries[name] = e
 			} else if e := adopted(c.Entries[name], l, c.Adopted); e != (lifecycle.Entry{}) {
 				c.Entries[name] = e

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -85,13 +84,13 @@ func (d Disk) Do(ctx context.Context, a lifecycle.Action, local []lifecycle.Loca
 	return heads, err
 }
 
-// movesHeads tells whether an action may change heads, other than in a round of one volume.
+// movesHeads tells whether an action may change heads, other than in a round.
 func movesHeads(a lifecycle.Action) bool {
 	switch a.Kind {
-	case lifecycle.Resize, lifecycle.Prune, lifecycle.Note, lifecycle.Discard:
+	case lifecycle.Resize, lifecycle.Prune, lifecycle.Note, lifecycle.Discard, lifecycle.Snapshot:
 		return false
 	}
-	return a.Kind != lifecycle.Snapshot || len(a.Volumes) > 1
+	return true
 }
 
 // Note notes what a volume's data is, and that it is kept; nil: it is not.
@@ -207,12 +206,15 @@ func (d Disk) snapshot(ctx context.Context, a lifecycle.Action, local []lifecycl
 	if err != nil {
 		return err
 	}
-	if name, l := a.Volumes[0], local[0]; !movesHeads(a) && l.Pool == "" {
-		head, lineage := lifecycle.Position{Epoch: l.Head.Epoch, Snapshot: ids[0]}, a.Ancestors[name].Extended(ids[0])
-		if routine(l.Entry, head, lineage) {
-			if err := d.Ledger.setImplicit(true, name); err != nil || d.Ledger.advance(name, head, lineage) {
-				return err
-			}
+	round, inDefault := lifecycle.Commit{Heads: map[string]lifecycle.Position{}, Lineages: map[string]*lifecycle.Lineage{}}, true
+	for i, name := range a.Volumes {
+		round.Heads[name] = lifecycle.Position{Epoch: local[i].Head.Epoch, Snapshot: ids[i]}
+		round.Lineages[name] = a.Ancestors[name].Extended(ids[i])
+		inDefault = inDefault && (local[i].Pool == "" || ids[i] == local[i].Head.Snapshot)
+	}
+	if names := moved(round, d.Ledger.Content().entry); !movesHeads(a) && inDefault && names != nil {
+		if err := d.Ledger.setImplicit(true, names...); err != nil || d.Ledger.advance(round) {
+			return err
 		}
 	}
 	return d.Ledger.each(a.Volumes, func(i int, e *lifecycle.Entry) {
@@ -296,15 +298,19 @@ func (d Disk) Commit(c lifecycle.Commit, verdict error) error {
 	if verdict != nil {
 		return verdict
 	}
-	names := slices.Collect(maps.Keys(c.Heads))
-	if len(names) == 1 && d.Ledger.advance(names[0], c.Heads[names[0]], c.Lineages[names[0]]) {
+	if d.Ledger.advance(c) {
 		return nil
 	}
-	return d.Ledger.each(names, func(i int, e *lifecycle.Entry) {
-		if c.Heads[names[i]] != e.Head { // else nothing is written
-			e.Lineage = c.Lineages[names[i]]
+	return d.Ledger.Change(func(content *Content) {
+		for name, head := range c.Heads {
+			e := content.Entries[name]
+			if head != e.Head { // else nothing is written
+				e.Lineage = c.Lineages[name]
+			}
+			e.Head, e.Writable = head, false
+			content.Entries[name] = e
+			content.unmark(name) // what one that stays has received beyond its head is not of this moment
 		}
-		e.Head, e.Writable = c.Heads[names[i]], false
 	})
 }
 

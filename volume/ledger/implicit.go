@@ -1,8 +1,10 @@
 package ledger
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -10,8 +12,65 @@ import (
 // A write of the ledger is a sixth of what a small round writes. A routine round needs none: the ledger says beforehand
 // that the volume's newest snapshot is its head ([Content.Implicit]), so the commit of the snapshot saves the head too.
 //
-// That is only for a volume on its own, because the heads of a group change together. And it is only for the default
-// pool: another disk can be rolled back without the ledger, which then has to show it.
+// The heads of a group change together, and its snapshots arrive one by one. So the ledger also says which members
+// change in its rounds ([Content.Sets]), and the last of their snapshots saves the heads of all.
+//
+// That is only for the default pool: another disk can be rolled back without the ledger, which then has to show it.
+
+// moment is the part of a snapshot's ID that it shares with those that were taken with it.
+func moment(id string) string { return id[:strings.LastIndex(id, "-")+1] }
+
+// setOf is the value of [Content.Sets] for sorted names.
+func setOf(names []string) string {
+	if len(names) < 2 {
+		return ""
+	}
+	return strings.Join(names, ",")
+}
+
+// marked tells whether some volumes are implicit together, and with no others.
+func (c Content) marked(names []string) bool {
+	return !slices.ContainsFunc(names, func(name string) bool { return !c.Implicit[name] || c.Sets[name] != setOf(names) })
+}
+
+// set names the volumes that are implicit together with one, which is among them.
+func (c Content) set(name string) []string { return strings.Split(cmp.Or(c.Sets[name], name), ",") }
+
+// unmark ends the implicit heads of a volume's set.
+func (c Content) unmark(name string) {
+	for _, member := range c.set(name) {
+		delete(c.Implicit, member)
+		delete(c.Sets, member)
+	}
+}
+
+// counting are the snapshots of an implicit volume without those of a round that its set has not completed. A member
+// that is not found is being discarded.
+func (c Content) counting(name string, found map[string]lifecycle.Local) []string {
+	return slices.DeleteFunc(slices.Clone(found[name].Snapshots), func(id string) bool {
+		return slices.ContainsFunc(c.set(name), func(member string) bool {
+			l, is := found[member]
+			return is && !slices.ContainsFunc(l.Snapshots, func(other string) bool { return moment(other) == moment(id) })
+		})
+	})
+}
+
+// moved names the volumes to which a commit gives another head, sorted, if that is a routine round; else it is nil.
+func moved(c lifecycle.Commit, entry func(name string) lifecycle.Entry) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.Heads)) {
+		e, head := entry(name), c.Heads[name]
+		if head == e.Head {
+			continue
+		}
+		names = append(names, name)
+		if !routine(e, head, c.Lineages[name]) || moment(head.Snapshot) != moment(c.Heads[names[0]].Snapshot) {
+			return nil
+		}
+	}
+	return names
+}
+
+func (c Content) entry(name string) lifecycle.Entry { return c.Entries[name] }
 
 // previous is the head before the last one of a lineage; "": none is known.
 func previous(l *lifecycle.Lineage) string {
@@ -57,17 +116,21 @@ func rolledForward(e lifecycle.Entry, snapshots []string) lifecycle.Entry {
 	return e
 }
 
-// advance gives an implicit entry the head of a routine round, without a write, and tells whether it has.
-func (l *Ledger) advance(name string, head lifecycle.Position, lineage *lifecycle.Lineage) bool {
+// advance gives implicit entries the heads of a routine round, without a write, and tells whether it has.
+func (l *Ledger) advance(c lifecycle.Commit) bool {
 	l.changing.Lock()
 	defer l.changing.Unlock()
 	next := l.Content()
-	e := next.Entries[name]
-	if l.closed || l.unsure || !next.Implicit[name] || !routine(e, head, lineage) {
+	names := moved(c, next.entry)
+	if l.closed || l.unsure || names == nil || !next.marked(names) {
 		return false
 	}
-	next.Entries, e.Head, e.Lineage = maps.Clone(next.Entries), head, lineage
-	next.Entries[name], l.unsaved = e, true
+	next.Entries, l.unsaved = maps.Clone(next.Entries), true
+	for _, name := range names {
+		e := next.Entries[name]
+		e.Head, e.Lineage = c.Heads[name], c.Lineages[name]
+		next.Entries[name] = e
+	}
 	l.set(next)
 	return true
 }
@@ -76,17 +139,25 @@ func (l *Ledger) advance(name string, head lifecycle.Position, lineage *lifecycl
 // a clone into a copy, and a move to another pool. [Disk.Adopt] has to come first.
 func (l *Ledger) Settle(names ...string) error { return l.setImplicit(false, names...) }
 
+// setImplicit makes one set of the volumes, which are sorted then, or else takes them out of theirs.
 func (l *Ledger) setImplicit(is bool, names ...string) error {
 	l.changing.Lock()
 	defer l.changing.Unlock()
 	next := l.Content()
-	if !l.unsure && !slices.ContainsFunc(names, func(name string) bool { return next.Implicit[name] != is }) {
+	some := slices.ContainsFunc(names, func(name string) bool { return next.Implicit[name] })
+	if !l.unsure && (is && next.marked(names) || !is && !some) {
 		return nil
 	}
 	next = next.clone()
 	for _, name := range names {
-		if delete(next.Implicit, name); is {
+		next.unmark(name)
+	}
+	for _, name := range names {
+		if is {
 			next.Implicit[name] = true
+		}
+		if is && len(names) > 1 {
+			next.Sets[name] = setOf(names)
 		}
 	}
 	return l.write(next)
@@ -107,21 +178,37 @@ func (l *Ledger) Flush(last bool) error {
 func Announceable(c lifecycle.Commit, peer string) bool {
 	for _, l := range c.Lineages {
 		if previous(l) != "" && l.Acked[peer] == previous(l) {
-			return len(c.Heads) == 1 && len(c.Began) == 0
+			return len(c.Began) == 0
 		}
 	}
 	return false
 }
 
-// Expectable tells whether a commit is that of a routine round, and [lifecycle.Accept] would take it with its snapshot.
+// Expectable tells whether a commit is that of a routine round which moves a volume on, and [lifecycle.Accept] would take
+// it with its snapshots.
 func Expectable(v *lifecycle.View, name string, c lifecycle.Commit) bool {
-	l := v.Local[name]
-	return Announceable(c, v.Self) && l.Pool == "" && !l.Writable && routine(l.Entry, c.Heads[name], c.Lineages[name]) &&
-		slices.Index(l.Snapshots, l.Head.Snapshot) == len(l.Snapshots)-1 &&
-		lifecycle.Accept(v, lifecycle.Commit{Heads: map[string]lifecycle.Position{name: l.Head}}) == nil
+	names, now := moved(c, func(name string) lifecycle.Entry { return v.Local[name].Entry }), map[string]lifecycle.Position{}
+	for member, head := range c.Heads {
+		l := v.Local[member]
+		later := l.Snapshots[slices.Index(l.Snapshots, l.Head.Snapshot)+1:]
+		foreign := slices.ContainsFunc(later, func(id string) bool { return id != head.Snapshot })
+		if now[member] = l.Head; foreign || l.Writable || l.Pool != "" && head != l.Head {
+			return false
+		}
+	}
+	return Announceable(c, v.Self) && slices.Contains(names, name) && lifecycle.Accept(v, lifecycle.Commit{Heads: now}) == nil
 }
 
-// Expect precedes the receipt of a snapshot. If its commit is [Expectable], a crash after the receipt carries that out.
+// Expect is [Disk.ExpectCommit] for a volume that is in no group, or a snapshot whose commit is not known.
 func (d Disk) Expect(name string, expectable bool) error {
 	return d.Ledger.setImplicit(expectable, name)
+}
+
+// ExpectCommit precedes the receipt of each snapshot of a commit. If that is [Expectable], a crash after the receipt of
+// the last one carries it out.
+func (d Disk) ExpectCommit(c lifecycle.Commit, expectable bool) error {
+	if names := moved(c, d.Ledger.Content().entry); expectable && names != nil {
+		return d.Ledger.setImplicit(true, names...)
+	}
+	return d.Ledger.Settle(slices.Collect(maps.Keys(c.Heads))...)
 }

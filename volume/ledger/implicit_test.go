@@ -42,7 +42,9 @@ func TestNothingIsImplicitAfterAFailedSave(t *testing.T) {
 	}
 	must(t, l.setImplicit(true, "v"))
 	fail(false)
-	if next := afterRound("d", "e"); l.advance("v", next.Head, next.Lineage) {
+	if next := afterRound("d", "e"); l.advance(lifecycle.Commit{
+		Heads: map[string]lifecycle.Position{"v": next.Head}, Lineages: map[string]*lifecycle.Lineage{"v": next.Lineage},
+	}) {
 		t.Error("a crash would lose the head")
 	}
 }

@@ -24,13 +24,17 @@ type Content struct {
 	Entries map[string]lifecycle.Entry `json:"entries"`
 	// Implicit are the volumes whose head is their newest snapshot, if that is later than the one of their saved entry.
 	Implicit map[string]bool `json:"implicit,omitempty"`
+	// Sets has, for implicit volumes that move on together, all their names, sorted and apart by commas. A snapshot of
+	// one counts only if each has one of that moment.
+	Sets map[string]string `json:"sets,omitempty"`
 }
 
 func (c Content) clone() Content {
-	entries, implicit := make(map[string]lifecycle.Entry, len(c.Entries)+1), map[string]bool{}
+	entries, implicit, sets := make(map[string]lifecycle.Entry, len(c.Entries)+1), map[string]bool{}, map[string]string{}
 	maps.Copy(entries, c.Entries)
 	maps.Copy(implicit, c.Implicit)
-	c.Entries, c.Implicit = entries, implicit
+	maps.Copy(sets, c.Sets)
+	c.Entries, c.Implicit, c.Sets = entries, implicit, sets
 	return c
 }
 
@@ -98,7 +102,7 @@ func (l *Ledger) Change(change func(*Content)) error {
 	}
 	for name := range before.Implicit {
 		if was, is := before.Entries[name], next.Entries[name]; is.Head != was.Head || is.Writable != was.Writable {
-			delete(next.Implicit, name)
+			next.unmark(name)
 		}
 	}
 	return l.write(next)
@@ -107,7 +111,7 @@ func (l *Ledger) Change(change func(*Content)) error {
 // write is called with changing.
 func (l *Ledger) write(next Content) error {
 	if err := l.save(next); err != nil {
-		l.unsure = l.unsure || !maps.Equal(next.Implicit, l.Content().Implicit)
+		l.unsure = l.unsure || !maps.Equal(next.Implicit, l.Content().Implicit) || !maps.Equal(next.Sets, l.Content().Sets)
 		return err
 	}
 	l.unsaved, l.unsure = false, false

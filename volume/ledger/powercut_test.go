@@ -94,7 +94,25 @@ func (m *midway) Read(b []byte) (int, error) {
 }
 
 // cut is a disk as a power cut has left it, with the heads that had been acknowledged.
-type cut struct{ when, image, heads string }
+type cut struct {
+	when, image, heads string
+	next               string // the heads of the round, if it has all their snapshots
+}
+
+// allows tells whether a peer may start with some heads. Those of a primary need not be of one round: it sends none
+// before its next one.
+func (c cut) allows(heads string) bool {
+	if !strings.HasPrefix(c.when, "primary") || c.next == "" {
+		return heads == c.heads || heads == c.next
+	}
+	before, after := strings.Split(c.heads, "\n"), strings.Split(c.next, "\n")
+	for i, head := range strings.Split(heads, "\n") {
+		if head != before[i] && head != after[i] {
+			return false
+		}
+	}
+	return true
+}
 
 // rounds replicates two volumes, as a group or not, and keeps an image of the disk after each step.
 type rounds struct {
@@ -107,11 +125,17 @@ type rounds struct {
 	saves         int // of the ledgers
 }
 
-func (r *rounds) cut(m *machine, when string) {
+// cut notes a step. complete: the machine has all snapshots of the round, which may count by themselves.
+func (r *rounds) cut(m *machine, when string, complete bool) {
 	if r.copy.look(r.names)[0].Head.Snapshot == "" && testing.Short() {
 		return
 	}
-	c := cut{filepath.Base(m.image) + " " + when, fmt.Sprint(m.image, len(r.cuts)), m.heads(r.names)}
+	c := cut{filepath.Base(m.image) + " " + when, fmt.Sprint(m.image, len(r.cuts)), m.heads(r.names), ""}
+	if complete {
+		for _, l := range m.look(r.names) {
+			c.next += fmt.Sprintln(lifecycle.Position{Epoch: 1, Snapshot: l.Snapshots[len(l.Snapshots)-1]}, l.Writable, true)
+		}
+	}
 	sh(r.t, `cp --reflink=always "$0" "$1"`, m.image, c.image)
 	r.cuts = append(r.cuts, c)
 }
@@ -132,32 +156,35 @@ func (r *rounds) round(ctx context.Context, group []string, written ...string) {
 		ancestors[group[i]] = &lifecycle.Lineage{Heads: []string{l.Head.Snapshot}, Acked: map[string]string{"copy": l.Head.Snapshot}}
 	}
 	r.do(lifecycle.Action{Kind: lifecycle.Snapshot, Volumes: group, Ancestors: ancestors})
-	r.cut(r.primary, "after its ledger")
+	r.cut(r.primary, "after its ledger", false)
 	commit := lifecycle.Commit{Heads: map[string]lifecycle.Position{}, Lineages: map[string]*lifecycle.Lineage{}}
 	for i, l := range r.primary.look(group) {
+		commit.Heads[group[i]], commit.Lineages[group[i]], r.content[l.Head.Snapshot] = l.Head, l.Lineage, r.files[group[i]]
+	}
+	for i, l := range r.primary.look(group) {
 		name, base := group[i], r.copy.look(group)[i].Head.Snapshot
-		commit.Heads[name], commit.Lineages[name], r.content[l.Head.Snapshot] = l.Head, l.Lineage, r.files[name]
 		if base == l.Head.Snapshot {
 			continue
 		}
-		must(r.t, r.copy.Expect(name, len(group) == 1 && routine(r.copy.look(group)[i].Entry, l.Head, l.Lineage)))
+		must(r.t, r.copy.ExpectCommit(commit, true))
 		var stream bytes.Buffer
 		must(r.t, r.primary.Store.Send(ctx, name, l.Head.Snapshot, base, &stream))
 		_, err := r.copy.Store.Receive(ctx, name, &midway{&stream, stream.Len() / 2, func() {
 			must(r.t, r.copy.store.Sync()) // as for another volume
-			r.cut(r.copy, "amid "+name)
+			r.cut(r.copy, "amid "+name, false)
 		}})
 		must(r.t, err)
+		r.cut(r.copy, "after "+name, name == written[len(written)-1])
 	}
 	must(r.t, r.copy.Commit(commit, nil))
-	r.cut(r.copy, "after its ledger")
+	r.cut(r.copy, "after its ledger", false)
 	for i, l := range r.primary.look(r.names) {
 		must(r.t, r.copy.Trim(ctx, r.names[i]))
 		r.do(lifecycle.Action{Kind: lifecycle.Prune, Volumes: r.names[i : i+1], Snapshots: l.Snapshots[:len(l.Snapshots)-1]})
 	}
 	for _, m := range []*machine{r.primary, r.copy} {
 		must(r.t, m.store.Sync())
-		r.cut(m, "after pruning")
+		r.cut(m, "after pruning", false)
 	}
 }
 
@@ -166,13 +193,14 @@ func (r *rounds) cutBeforeSaving(m *machine) {
 	save := m.Ledger.save
 	m.Ledger.save = func(c Content) error {
 		must(r.t, overwrite(filepath.Join(m.dir, "ledger.json.spare"), bytes.Repeat([]byte("?"), block)))
-		r.cut(m, "amid its ledger")
+		r.cut(m, "amid its ledger", m == r.primary)
 		r.saves++
 		return save(c)
 	}
 }
 
-// After a power cut at any step of a round, a peer has the heads that it acknowledged last, and each snapshot is whole.
+// After a power cut at any step of a round, a peer has the heads that it acknowledged last, or all of the next ones.
+// Each snapshot is whole.
 func TestPowerCuts(t *testing.T) {
 	// The disks are files on a btrfs, which copies them as they are at one moment.
 	below, dir := filepath.Join(t.TempDir(), "below.img"), t.TempDir()
@@ -185,20 +213,24 @@ func TestPowerCuts(t *testing.T) {
 	r.do(lifecycle.Action{Kind: lifecycle.Activate, Volumes: r.names, Epochs: []int{1, 1}, Sizes: []int64{0, 0}})
 	r.cutBeforeSaving(r.primary)
 	r.cutBeforeSaving(r.copy)
-	r.round(t.Context(), r.names, "a", "b")
-	r.round(t.Context(), r.names, "a")
-	r.round(t.Context(), r.names[:1], "a")
-	r.saves = 0
-	if r.round(t.Context(), r.names[:1], "a"); r.saves > 0 {
-		t.Errorf("a routine round writes %d ledgers", r.saves)
+	for i, round := range []struct {
+		group, written string
+		saves          bool
+	}{
+		{"a b", "a b", true}, {"a b", "a b", true}, {"a b", "a b", true}, {"a b", "a b", false}, {"a b", "a b", false},
+		{"a b", "a", true}, {"a b", "a", false}, {"a", "a", false}, {"a b", "a b", true},
+	} {
+		r.saves = 0
+		if r.round(t.Context(), strings.Fields(round.group), strings.Fields(round.written)...); r.saves > 0 != round.saves {
+			t.Errorf("round %d, %+v, writes %d ledgers", i, round, r.saves)
+		}
 	}
-	r.round(t.Context(), r.names, "a", "b")
 	r.primary.off() // their images have the same IDs
 	r.copy.off()
 
 	for n, c := range r.cuts {
 		m := boot(t, c.image)
-		if heads := m.heads(r.names); heads != c.heads {
+		if heads := m.heads(r.names); !c.allows(heads) {
 			t.Errorf("cut %d, %s: the heads are\n%swant\n%s", n, c.when, heads, c.heads)
 		}
 		for i, l := range m.look(r.names) {

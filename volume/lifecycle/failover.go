@@ -117,6 +117,12 @@ func (p *planner) failOver(g group) {
 	}
 }
 
+// unaligned tells whether the heads of a primary may not be of one moment: a crash in a round can leave them so, until
+// the next one.
+func (p *planner) unaligned(g group) bool {
+	return len(g) > 1 && g.any(func(r *Record) bool { return p.Local[r.Name].Writable && p.Memory.get(r.Name).Checked == 0 })
+}
+
 // choose promotes the candidate that has the newest heads of all the volumes.
 func (p *planner) choose(g group, candidates []string) {
 	var lacks []string
@@ -137,6 +143,9 @@ func (p *planner) choose(g group, candidates []string) {
 		case !p.ordered(g) && !g.all(func(r *Record) bool { return r.Recent(report.Heads[r.Name]) }):
 			lacks = append(lacks, peer+" has an older copy than it had")
 		default:
+			if peer == p.Self && len(heads) > 0 && p.unaligned(g) { // it is the last candidate
+				continue
+			}
 			heads[peer] = each(g, func(r *Record) Position { return report.Heads[r.Name] })
 			if how.to == "" || slices.CompareFunc(heads[peer], how.from, Position.Compare) > 0 {
 				how.to, how.from, how.legacy = peer, heads[peer], report.Legacy

@@ -173,3 +173,19 @@ func TestUnfitPrimaryLeavesItsCopyInSync(t *testing.T) {
 		}
 	}
 }
+
+// Only the files are gone. The primary has later snapshots than its copy.
+func TestHeadsFromBeforeACrashAreTheLastChoiceOfAGroup(t *testing.T) {
+	for checked, want := range map[time.Duration]string{time.Hour: "h1", 0: "h2"} {
+		v := pair("h1")
+		v.Reports = map[string]Report{"h1": {Heads: map[string]Position{}}, "h2": {Heads: map[string]Position{}}}
+		for name, l := range v.Local {
+			v.Reports["h2"].Heads[name] = l.Head
+			l.Files, l.Head.Snapshot, l.Snapshots = false, name+"-c", []string{name + "-c"}
+			v.Local[name], v.Reports["h1"].Heads[name], v.Memory[name].Checked = l, l.Head, checked
+		}
+		if got := only(t, Plan(v), Write).Records[0].Primary(); got != want {
+			t.Errorf("checked at %s, it goes on at %s", checked, got)
+		}
+	}
+}

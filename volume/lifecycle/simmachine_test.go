@@ -6,8 +6,10 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/ledger"
 	. "github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -131,8 +133,17 @@ func (m *machine) start() {
 // savedHead is the snapshot that a daemon would take for a volume's head if it started now.
 func (m *machine) savedHead(name string) string {
 	head := m.saved.Entries[name].Head.Snapshot
-	if all, _ := m.store.Snapshots(name); m.saved.Implicit[name] && len(all) > 0 {
-		return max(head, all[len(all)-1].ID)
+	all, _ := m.store.Snapshots(name)
+	for _, s := range all {
+		counts := m.saved.Implicit[name]
+		for member := range strings.SplitSeq(m.saved.Sets[name], ",") {
+			theirs, _ := m.store.Snapshots(member)
+			counts = counts && (len(theirs) == 0 ||
+				slices.ContainsFunc(theirs, func(other volume.Snapshot) bool { return m.taken[other.ID] == m.taken[s.ID] }))
+		}
+		if counts {
+			head = max(head, s.ID)
+		}
 	}
 	return head
 }
@@ -341,10 +352,15 @@ func (m *machine) send(j *job, to *machine) error {
 		if err := Receivable(to.look(), name); err != nil {
 			return err
 		}
-		if announced && to.busy("disk", name) {
+		if announced && to.busy("disk", j.Volumes...) {
 			return errLost
 		}
-		if err := to.disk.Expect(name, announced && !to.earlier && ledger.Expectable(to.look(), name, j.Commit)); err != nil {
+		if announced && !to.earlier {
+			err = to.disk.ExpectCommit(j.Commit, ledger.Expectable(to.look(), name, j.Commit))
+		} else {
+			err = to.disk.Expect(name, false)
+		}
+		if err != nil {
 			return err
 		}
 		if to.small {
