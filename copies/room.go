@@ -59,10 +59,10 @@ func (r *rationed) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// receiveWithin has the store receive a snapshot, within the room that copies may take.
+// receiveWithin has the store receive a snapshot, within the room that copies may take. whole is [wholeBytes].
 func (rc *receiver) receiveWithin(
-	ctx context.Context, store volume.Snapshotter, name string, r io.Reader,
-) (volume.Snapshot, error) {
+	ctx context.Context, store volume.Snapshotter, name string, whole int64, r io.Reader,
+) (got volume.Snapshot, err error) {
 	rc.mu.Lock()
 	began, until := rc.now(), rc.noRoom[name]
 	rc.mu.Unlock()
@@ -75,7 +75,12 @@ func (rc *receiver) receiveWithin(
 		in.flush = func() error { return pools.Sync(name) }
 		in.room = func() (int64, error) { return pools.Room(name) }
 	}
-	got, err := store.Receive(ctx, name, bufio.NewReaderSize(in, 256<<10))
+	blocked := rc.fitsOnlyOnce(name, whole, in)
+	if rc.remember(func(m lifecycle.Memories) { m.Blocked(name, blocked, rc.now()) }); blocked {
+		err = errNoRoom
+	} else {
+		got, err = store.Receive(ctx, name, bufio.NewReaderSize(in, 256<<10))
+	}
 	full := errors.Is(err, syscall.ENOSPC)
 	if full {
 		rc.remember(func(m lifecycle.Memories) { m.Of(name).NoRoom = rc.now() })
@@ -87,4 +92,14 @@ func (rc *receiver) receiveWithin(
 		rc.noRoom[name] = rc.now() + min(10*(rc.now()-began), 5*time.Minute) // each attempt fills the disk in vain
 	}
 	return got, err
+}
+
+// fitsOnlyOnce tells whether all files of a volume, of so many bytes, have room only in the place of this peer's copy.
+func (rc *receiver) fitsOnlyOnce(name string, whole int64, in *rationed) bool {
+	if l, _ := rc.lookup(name); whole <= 0 || l.Head.Snapshot == "" {
+		return false
+	}
+	room, err := in.room() // the stream's first read reports a failure
+	lacks := whole - (room - in.headroom)
+	return err == nil && lacks > 0 && lacks <= rc.used(name)
 }

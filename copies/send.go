@@ -64,7 +64,7 @@ func (s *sender) send(ctx context.Context, t *transfer, to route, id, origin str
 				return err
 			}
 		}
-		err = s.post(ctx, t, to, id, func(ctx context.Context, w io.Writer, _ func(int)) error {
+		err = s.post(ctx, t, to, id, false, func(ctx context.Context, w io.Writer, _ func(int)) error {
 			return store.Send(ctx, to.volume, id, base, w)
 		})
 	}
@@ -147,7 +147,7 @@ func (s *sender) sendRest(
 	}
 	s.note(to, sent{id: part.Base, half: whole.ID})
 	s.cfg.Log.Info("a copy of a volume goes on where it was cut off", "volume", to.volume, "peer", to.peer, "after", part.Bytes)
-	err = s.post(ctx, t, to, whole.ID, func(ctx context.Context, w io.Writer, skipped func(int)) error {
+	err = s.post(ctx, t, to, whole.ID, true, func(ctx context.Context, w io.Writer, skipped func(int)) error {
 		return store.SendRest(ctx, to.volume, *part, w, skipped)
 	})
 	if errors.Is(err, volume.ErrOtherPart) {
@@ -164,7 +164,7 @@ func (s *sender) sendRest(
 // post sends what write writes, and makes sure that the peer has the snapshot then. Before write begins to write
 // it may take as long as it likes, and calls skipped for what it reads.
 func (s *sender) post(
-	ctx context.Context, t *transfer, to route, id string,
+	ctx context.Context, t *transfer, to route, id string, resumed bool,
 	write func(ctx context.Context, w io.Writer, skipped func(bytes int)) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -190,6 +190,9 @@ func (s *sender) post(
 	query := commitFollows
 	if id == t.heads[to.volume].Snapshot { // else it is the rest of an older one
 		query += "=" + url.QueryEscape(string(t.commit))
+	}
+	if count.whole && !resumed {
+		query += fmt.Sprintf("&%s=%d", wholeBytes, s.used(to.volume))
 	}
 	if err := s.remote.ask(ctx, to.peer, http.MethodPost, to.volume+"/snapshots?"+query, stream, &got); err != nil {
 		return errors.Join(err, context.Cause(watched))

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -190,7 +191,8 @@ func (rc *receiver) receive(r *http.Request, name string) (got volume.Snapshot, 
 	if err != nil {
 		return got, err
 	}
-	if got, err = rc.receiveWithin(ctx, d.Store, name, r.Body); err != nil {
+	whole, _ := strconv.ParseInt(r.URL.Query().Get(wholeBytes), 10, 64) // a difference has none
+	if got, err = rc.receiveWithin(ctx, d.Store, name, whole, r.Body); err != nil {
 		return got, err
 	}
 	err = rc.holding(ctx, func() error { return d.Trim(ctx, name, got.ID) }, name)

@@ -15,11 +15,13 @@ import (
 const (
 	// worthFreeing is the least room for which a copy is sent again in full.
 	worthFreeing = 8 << 20
+	// lastRoom is the room in bytes that a writer can use up before the kernel has freed that of a deleted snapshot.
+	lastRoom = scarce / 2
 	// Bases are weighed every weighEvery at most, and for one part in weighShare of the time.
 	weighEvery, weighShare = 2 * time.Second, 50
 )
 
-// squeeze knows the snapshots that are kept for peers that are away, and take room that writers need.
+// squeeze knows the snapshots that are kept for peers that take no copies now, and take room that writers need.
 type squeeze struct {
 	bases map[string][]string // [lifecycle.View.Squeezed]
 	next  time.Duration       // when they may be weighed again
@@ -29,7 +31,7 @@ type squeeze struct {
 func (c *Copier) weighBases(ctx context.Context, v *lifecycle.View) {
 	s, bases := &c.state.squeeze, map[string][]string{}
 	for _, r := range v.Records {
-		l, away := v.Local[r.Name], slices.ContainsFunc(r.Copies, func(peer string) bool { return !v.Peers[peer].Alive })
+		l, away := v.Local[r.Name], slices.ContainsFunc(r.Copies, func(peer string) bool { return !r.Receives(v, peer) })
 		for _, id := range l.Snapshots {
 			if l.Files && r.Primary() == v.Self && id < l.Head.Snapshot && (away || id == r.Epoch().From.Snapshot) {
 				bases[r.Name] = append(bases[r.Name], id)
@@ -61,8 +63,8 @@ func (c *Copier) weighBases(ctx context.Context, v *lifecycle.View) {
 	})
 }
 
-// inTheWay is whether a base is to be deleted. One that the files mostly still share stays: without it the copy would
-// need room for all of that twice, and on a disk like this one would never catch up.
+// inTheWay is whether a base is to be deleted. The copy then gets all files again, so one that they mostly still share
+// goes only as the last resort: when it holds more than the writers have left.
 func (c *Copier) inTheWay(ctx context.Context, name, id string) (bool, error) {
 	room, err := c.cfg.Room()
 	if c.cfg.Pools != nil {
@@ -73,5 +75,39 @@ func (c *Copier) inTheWay(ctx context.Context, name, id string) (bool, error) {
 		return false, err
 	}
 	replaced, shared, err := space.Replaced(ctx, name, id)
+	if room < lastRoom {
+		shared = min(shared, room)
+	}
 	return replaced >= max(shared, worthFreeing), err
+}
+
+// wholeBytes is in the query of a snapshot that is no difference, with about the bytes that its files take.
+const wholeBytes = "whole"
+
+// used is about how many bytes this peer has of a volume; 0: that is not known.
+func (j job) used(name string) int64 {
+	meter := j.shelf.engine(name).Meter
+	if meter == nil {
+		return 0
+	}
+	bytes, err := meter.Used(name)
+	if err != nil && !errors.Is(err, volume.ErrMissing) {
+		j.cfg.Log.Warn("it is not known how full a volume is", "volume", name, "err", err)
+	}
+	return bytes
+}
+
+// GiveUp deletes this peer's data of a snapshot that Rookery has taken by itself, and whose record cannot be deleted
+// now. The caller deletes that later.
+func (c *Copier) GiveUp(ctx context.Context, name string) error {
+	return c.holding(ctx, func() error {
+		c.mu.Lock()
+		l, refused := c.state.local[name], lifecycle.Dispensable(c.view(), name)
+		c.mu.Unlock()
+		if refused != nil {
+			return refused
+		}
+		_, err := c.execute(ctx, lifecycle.Action{Kind: lifecycle.Discard, Volumes: []string{name}}, []lifecycle.Local{l})
+		return err
+	}, name)
 }

@@ -167,7 +167,7 @@ func (s *sender) pinBases(v *lifecycle.View, all records) {
 			return true
 		}
 		for _, id := range []string{last.id, last.half} {
-			if moving[to] || v.Peers[to.peer].Alive || !slices.Contains(v.Squeezed[to.volume], id) {
+			if moving[to] || r.Receives(v, to.peer) || !slices.Contains(v.Squeezed[to.volume], id) {
 				mem.Bases = append(mem.Bases, id)
 			}
 		}

@@ -74,7 +74,7 @@ func (t *site) poolProblems() (all []admin.Problem) {
 				Do: "it is retried automatically; if this lasts, " + admin.ReadLog(p.Peer)})
 		case p.Name != volume.DefaultPool && p.Size > 0 && min(p.Room, p.Free) < poolFull:
 			all = append(all, admin.Problem{ID: id, What: what + " is full: writes to its volumes and copies to it may fail",
-				Do: "free space on its disk, delete snapshots or kept data, or run `rookery volumes move CLAIM --pool POOL`"})
+				Do: "free space on its disk, or run `rookery volumes move CLAIM --pool POOL`" + t.deletable(p.Peer, p.Name)})
 		case p.Rationed:
 			all = append(all, admin.Problem{ID: id, Severity: admin.Critical,
 				What: what + ` is nearly full: a volume that keeps growing gets "disk quota exceeded", so that the others can write`,
@@ -92,6 +92,23 @@ func (t *site) poolProblems() (all []admin.Problem) {
 		}
 	}
 	return all
+}
+
+// deletable continues the advice for a full pool with what the user can delete there, if there is anything.
+func (t *site) deletable(peer, pool string) (advice string) {
+	var snapshots, kept bool
+	for _, d := range t.inventories[peer].Data {
+		if cmp.Or(d.Pool, volume.DefaultPool) == pool {
+			snapshots, kept = snapshots || d.About.Frozen && d.Kept == nil, kept || d.Kept != nil
+		}
+	}
+	if snapshots {
+		advice += "; or delete snapshots that `rookery get volumesnapshots -A` lists"
+	}
+	if kept {
+		advice += "; or discard what `rookery volumes kept` lists"
+	}
+	return advice
 }
 
 // imageProblems are those of the image file of a pool that works, which is called what.

@@ -57,3 +57,19 @@ func TestImageProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullPoolNamesOnlyWhatThereIsToDelete(t *testing.T) {
+	snapshot, kept := lifecycle.Entry{About: lifecycle.About{Frozen: true}}, lifecycle.Entry{Kept: new(lifecycle.Kept)}
+	for _, c := range []struct {
+		data            copies.Data
+		snapshots, kept bool
+	}{
+		{copies.Data{Files: true}, false, false}, {copies.Data{Entry: snapshot, Pool: "big"}, false, false},
+		{copies.Data{Entry: snapshot}, true, false}, {copies.Data{Entry: kept}, false, true},
+	} {
+		one := site{inventories: map[string]copies.Inventory{"h1": {Full: true, Data: map[string]copies.Data{"d": c.data}}}}
+		if do := one.disks()[0].Do; strings.Contains(do, "snapshots") != c.snapshots || strings.Contains(do, "kept") != c.kept {
+			t.Errorf("with %+v: %s", c.data, do)
+		}
+	}
+}

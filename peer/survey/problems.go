@@ -242,8 +242,7 @@ func (t *site) disks() (all []admin.Problem) {
 			all = append(all, admin.Problem{
 				ID: "volumes/" + peer + "/full", Severity: admin.Critical, See: admin.SeeKept,
 				What: "peer " + peer + " has no room left for replicated volumes: writes to them and copies to it fail",
-				Do: "free space on its disk, move volumes away, or delete any snapshots and what `rookery volumes kept` lists. " +
-					"If a peer with copies is off, start it: files that were replaced since take room until it has caught up",
+				Do:   "free space on its disk or in its volumes, or move volumes away" + t.deletable(peer, volume.DefaultPool),
 			})
 		}
 		claims := slices.DeleteFunc(t.inventories[peer].Lost, func(claim string) bool {

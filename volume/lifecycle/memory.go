@@ -30,6 +30,7 @@ type Memory struct {
 	Size    int64         // that the files were given
 	Changed time.Duration // when this peer was last given a head, or began to write
 	NoRoom  time.Duration // when it last refused a snapshot for lack of room
+	blocked time.Duration // since when it refuses all of the volume, which would fit in the place of its copy
 
 	Asker string        // a peer whose pod waits for the volume
 	Asked time.Duration // when it last said so
@@ -181,6 +182,15 @@ func (m Memories) Received(c Commit, now time.Duration) {
 	for name := range c.Heads {
 		delete(m, name)
 		m.Of(name).Changed = now
+	}
+}
+
+// Blocked notes whether a snapshot that is sent to this peer has room only in the place of its copy of the volume.
+func (m Memories) Blocked(name string, is bool, now time.Duration) {
+	if is {
+		m.Of(name).blocked = cmp.Or(m.Of(name).blocked, now)
+	} else if m[name] != nil {
+		m[name].blocked = 0
 	}
 }
 

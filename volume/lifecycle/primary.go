@@ -164,7 +164,7 @@ func (p *planner) upkeep(r *Record) {
 	}
 	silent := slices.ContainsFunc(r.Copies, func(peer string) bool { return mem.Acks[peer].Head.Epoch == 0 })
 	yields := p.role(r) == active &&
-		!slices.ContainsFunc(r.Copies, func(peer string) bool { return p.Peers[peer].Alive && mem.Acks[peer].Head.Epoch == 0 })
+		!slices.ContainsFunc(r.Copies, func(peer string) bool { return r.Receives(p.View, peer) && mem.Acks[peer].Head.Epoch == 0 })
 	var unused []string
 	for _, id := range l.Snapshots {
 		switch {

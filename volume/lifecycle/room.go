@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -66,4 +67,27 @@ func (p *planner) withCramped(g group, want []string) []string {
 func (p *planner) makesRoom(g group, r *Record) bool {
 	return !r.Frozen && !r.Unwatched && p.lacksRoom(r) && !p.wanted(g) && p.Now-p.Memory.get(r.Name).Changed > handedOver &&
 		len(among(r.InSync, p.undamaged(g))) >= r.Wanted
+}
+
+// blocksItself tells whether an outdated copy is deleted, so that it can be sent again. Its primary has given up their
+// common base for its writers, and no other peer has been found for it.
+func (p *planner) blocksItself(g group, r *Record) bool {
+	mem := p.Memory.get(r.Name)
+	offered := mem.blocked != 0 && mem.NoRoom-mem.blocked > handedOver && p.Now-mem.NoRoom < handedOver
+	return offered && !r.Frozen && !r.Unwatched && p.Local[r.Name].lineage() != nil && !slices.Contains(r.InSync, p.Self) &&
+		r.Promote == "" && len(r.Copies) <= r.Wanted && p.Peers[r.Primary()].Alive && !g.damaged(r.Primary())
+}
+
+// Receives tells whether a peer takes the snapshots of a volume, so that they do not pile up on its primary.
+func (r *Record) Receives(v *View, peer string) bool {
+	return v.Peers[peer].Alive && !slices.Contains(r.Refusing, peer)
+}
+
+// Dispensable says why this peer cannot delete its data of a snapshot while that has a record; nil: it can.
+func Dispensable(v *View, name string) error {
+	p := newPlanner(v)
+	if r := p.record(name); r == nil || !r.Frozen || p.needed(name) {
+		return fmt.Errorf("the data %s is no snapshot, or is being restored", name)
+	}
+	return nil
 }

@@ -40,7 +40,7 @@ func (p *planner) secondary(g group) {
 		unwanted := !slices.Contains(r.Copies, p.Self) && r.Target != p.Self && r.Promote != p.Self
 		safe := p.Peers[r.Primary()].Alive && len(r.InSync) >= r.Wanted && !g.damaged(r.Primary())
 		due := p.Now-p.Memory.get(r.Name).Changed > surplus || p.makesRoom(g, r)
-		return unwanted && safe && p.Local[r.Name].exists() && due && !p.needed(r.Name)
+		return (unwanted && safe && due || p.blocksItself(g, r)) && p.Local[r.Name].exists() && !p.needed(r.Name)
 	}))
 }
 

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"testing"
+	"time"
 )
 
 // The copy on c has been replaced. Its primary has had it as a copy, or was rolled back to before that.
@@ -20,4 +21,41 @@ func TestAReplacedCopyIsKeptIfItsPrimaryDoesNotKnowIt(t *testing.T) {
 			t.Errorf("acknowledged by %s: %+v, want %s", acked, p.actions, want)
 		}
 	}
+}
+
+func TestAnOutdatedCopyMakesRoomForItself(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*View, *Record)
+		want   Kind
+	}{
+		"it fits only once":         {func(*View, *Record) {}, Discard},
+		"it is in sync":             {func(_ *View, r *Record) { r.InSync = []string{"b"} }, ""},
+		"another peer gets a copy":  {func(_ *View, r *Record) { r.Copies = []string{"b", "c"} }, ""},
+		"it is to be promoted":      {func(_ *View, r *Record) { r.Promote = "b" }, ""},
+		"the primary is away":       {func(v *View, _ *Record) { v.Peers["a"] = Peer{} }, ""},
+		"the primary sends no more": {func(v *View, _ *Record) { v.Now += time.Minute }, ""},
+		"it has just been refused":  {func(v *View, _ *Record) { v.Memory["d"].blocked = v.Now }, ""},
+		"the primary was set back":  {func(v *View, _ *Record) { v.Reports["a"].Entries["d"] = entryAt("10") }, Salvage},
+	} {
+		r := Record{Name: "d", Made: true, Copies: []string{"b"}, Wanted: 1, State: State{History: []Epoch{{Number: 1, Primary: "a"}}}}
+		v := &View{
+			Self: "b", Now: time.Hour, Synced: true, Peers: map[string]Peer{"a": {Alive: true}},
+			Local:   map[string]Local{"d": {Entry: entryAt("20"), Snapshots: []string{"20"}}},
+			Memory:  Memories{"d": {blocked: time.Minute, NoRoom: time.Hour}},
+			Reports: map[string]Report{"a": {Entries: map[string]Entry{"d": entryAt("30")}}},
+		}
+		c.change(v, &r)
+		v.Records = []Record{r}
+		p, got := newPlanner(v), Kind("")
+		if p.secondary(group{&r}); len(p.actions) > 0 {
+			got = p.actions[len(p.actions)-1].Kind
+		}
+		if got != c.want {
+			t.Errorf("%s: %+v, want %q", name, p.actions, c.want)
+		}
+	}
+}
+
+func entryAt(id string) Entry {
+	return Entry{Head: Position{Epoch: 1, Snapshot: id}, Lineage: &Lineage{Heads: []string{id}, Acked: map[string]string{"b": "20"}}}
 }

@@ -98,35 +98,48 @@ func (k *keeper) prune(ctx context.Context, h *history, now time.Time) (failed e
 	if text, own := k.schedule(h.claim); own && text == "" {
 		over = h.points
 	}
-	before := h.room
-	h.room = map[types.UID]int64{}
+	before, gone := h.room, h.gone
+	h.room, h.gone = map[types.UID]int64{}, nil
 	for _, p := range h.points {
-		if h.volume != "" && slices.Contains(over, p) {
-			failed = errors.Join(failed, k.delete(ctx, h, p))
-		} else if k.Copier.Head(p.content()) != "" {
+		given, short := slices.Contains(gone, p.uid), false
+		due := given || h.volume != "" && slices.Contains(over, p)
+		if k.Copier.Head(p.content()) != "" {
 			room, err := k.room(p.content())
-			if h.room[p.uid] = cmp.Or(before[p.uid], room); err == nil && crowds(h.room[p.uid], room) {
+			if h.room[p.uid] = cmp.Or(before[p.uid], room); err == nil && !due && crowds(h.room[p.uid], room) {
 				k.warn(h, "Restore point %s is deleted early, because the disk of %s is filling up", p.name, k.Self)
-				err = k.delete(ctx, h, p)
+				due = true
 			}
-			failed = errors.Join(failed, err)
+			short, failed = err == nil && room < floor, errors.Join(failed, err)
+		}
+		if !due {
+			continue
+		}
+		stuck, err := k.delete(ctx, h, p)
+		if stuck && short { // writers do not wait for a quorum
+			refused := k.Copier.GiveUp(ctx, p.content())
+			given, err = given || refused == nil, errors.Join(err, refused)
+		}
+		if failed = errors.Join(failed, err); given {
+			h.gone = append(h.gone, p.uid)
 		}
 	}
 	return failed
 }
 
-// delete spares a point whose label somebody has removed since it was listed.
-func (k *keeper) delete(ctx context.Context, h *history, p point) error {
+// delete spares a point whose label somebody has removed since it was listed. stuck: the point is to go, and the API
+// does not take that.
+func (k *keeper) delete(ctx context.Context, h *history, p point) (stuck bool, err error) {
 	k.listed = ""
 	api := k.Snapshots.SnapshotV1().VolumeSnapshots(h.claim.Namespace)
 	s, err := api.Get(ctx, p.name, metav1.GetOptions{})
 	if err == nil && s.Labels[folder.RecentLabel] != "" {
 		err = api.Delete(ctx, p.name, *metav1.NewRVDeletionPrecondition(s.ResourceVersion))
+		stuck = !apierrors.IsConflict(err)
 	}
 	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("delete %s/%s: %w", h.claim.Namespace, p.name, err)
+		return stuck, fmt.Errorf("delete %s/%s: %w", h.claim.Namespace, p.name, err)
 	}
-	return nil
+	return false, nil
 }
 
 func (k *keeper) warn(h *history, format string, args ...any) {

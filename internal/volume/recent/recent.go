@@ -42,6 +42,7 @@ type Copier interface {
 	Head(name string) string
 	SnapshotRecords() []lifecycle.Record
 	Capture(ctx context.Context, volumes map[string][]string) (map[string]string, error)
+	GiveUp(ctx context.Context, name string) error
 }
 
 // Pools are the disks of this peer, by the names of their data.
@@ -75,6 +76,7 @@ type history struct {
 	volume string              // its name in the stores; "": this peer is not its primary
 	points []point             // the oldest first
 	room   map[types.UID]int64 // of this peer's pool, when it first had each of them
+	gone   []types.UID         // those whose data this peer has given up, and that are still to be deleted
 	tried  time.Time
 	failed time.Time // its last capture, which may have frozen pods in vain
 	ended  time.Time // see [expired]
@@ -92,7 +94,7 @@ func Run(ctx context.Context, cfg Config) error {
 			}
 			return err
 		},
-		Settle: time.Second, RetryMin: look, RetryMax: time.Minute,
+		Settle: time.Second, RetryMin: look, RetryMax: 2 * look,
 		Failed: func(err error, pause time.Duration) {
 			cfg.Log.Warn("the restore points of live folders are not current, trying again", "err", err, "in", pause)
 		},

@@ -3,12 +3,14 @@ package recent
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
 	fakesnapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned/fake"
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -30,12 +32,24 @@ type site struct {
 	now    time.Time
 	head   string
 	room   int64
+	given  []string // the data that was given up
 }
 
-func (s *site) Head(string) string                  { return s.head }
 func (s *site) SnapshotRecords() []lifecycle.Record { return nil }
 func (s *site) Of(string) string                    { return volume.DefaultPool }
 func (s *site) Room(string) (int64, error)          { return s.room, nil }
+
+func (s *site) Head(name string) string {
+	if slices.Contains(s.given, name) {
+		return ""
+	}
+	return s.head
+}
+
+func (s *site) GiveUp(_ context.Context, name string) error {
+	s.given = append(s.given, name)
+	return nil
+}
 
 func (s *site) Capture(_ context.Context, volumes map[string][]string) (map[string]string, error) {
 	return map[string]string{volumes["a"][0]: s.head}, nil
@@ -123,5 +137,26 @@ func TestPointsGiveWay(t *testing.T) {
 	s.room = floor - 1
 	if s.after(time.Hour, true); len(s.api.Actions()) > 1 {
 		t.Errorf("without room: %v", s.api.Actions())
+	}
+}
+
+func TestPointsGiveWayWithoutAQuorum(t *testing.T) {
+	s, quorum := newSite(t), false
+	s.api.PrependReactor("delete", "*", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return !quorum, nil, apierrors.NewServiceUnavailable("no quorum")
+	})
+	points := len(s.after(30*time.Minute, true))
+	for _, step := range []struct {
+		room  int64
+		given int
+	}{{floor, 0}, {floor - 1, points}, {100 << 30, points}} {
+		s.room = step.room
+		if err := s.keeper.reconcile(t.Context(), s.now); err == nil || len(s.given) != step.given {
+			t.Fatalf("with %d bytes it gives up %v: %v", s.room, s.given, err)
+		}
+	}
+	quorum = true
+	if has := s.after(2*time.Minute, false); len(has) > 0 {
+		t.Errorf("points without data are left: %v", has)
 	}
 }
