@@ -24,7 +24,7 @@ fi
 # Of use to one test each. As they come they are off, Postgres if no database is made for it. firewalld,
 # which has a test too, is not installed here, since it starts at once and closes the machine.
 extra=()
-for p in ufw postgresql redis-tools swtpm minisign chromium restic rsync; do
+for p in ufw postgresql redis-tools swtpm minisign chromium restic rsync bindfs; do
   [ -z "${2:-}" ] || installed "$p" || extra+=("$p")
 done
 # For the console's tests and linters. A Node.js that is not Debian's brings its own npm, and conflicts with Debian's.
@@ -37,7 +37,7 @@ if [ ${#extra[@]} -gt 0 ] && [ "$(id -u)" = 0 ]; then
   mkdir -p $settings
   echo 'create_main_cluster = false' >$settings/rookery.conf
   { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${extra[@]}" >/dev/null; } ||
-    echo "${extra[*]} cannot be installed: the test of ufw will be left out, and those of the console, a database, a TPM, restic and folders will fail" >&2
+    echo "${extra[*]} cannot be installed: the test of ufw will be left out, and those of the console, a database, a TPM, restic, folders and shares will fail" >&2
   rm $settings/rookery.conf
   rmdir --ignore-fail-on-non-empty --parents $settings
 fi
@@ -45,7 +45,7 @@ fi
 # For test/nas. The servers run only inside User-mode Linux: their units are masked first, or they would start here.
 if [ "${2:-}" = soak ] && [ "$(id -u)" = 0 ]; then
   nas=()
-  for p in user-mode-linux kmod bindfs cifs-utils samba nfs-kernel-server; do installed "$p" || nas+=("$p"); done
+  for p in user-mode-linux kmod cifs-utils samba nfs-kernel-server; do installed "$p" || nas+=("$p"); done
   mask() { echo "masking $*"; mkdir -p /etc/systemd/system; for unit; do ln -sf /dev/null "/etc/systemd/system/$unit.service"; done; }
   installed samba || mask smbd nmbd samba-ad-dc
   installed nfs-kernel-server || mask nfs-server

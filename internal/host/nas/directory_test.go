@@ -45,7 +45,7 @@ func TestHelperFails(t *testing.T) {
 // The share refuses chmod, as one with restricted ACLs does.
 func TestShareWithoutChmod(t *testing.T) {
 	if _, err := exec.LookPath("bindfs"); err != nil {
-		t.Skip("it needs bindfs: run `make deps-soak`")
+		t.Fatal("it needs bindfs: run `make deps-test`")
 	}
 	useHelper(t, `exec bindfs --chmod-deny "${1#*:}" "$2"`)
 	for mode, want := range map[string]string{"": "<nil>", " mountPermissions=0": "<nil>", " mountPermissions=0770": "allow chmod"} {
