@@ -28,6 +28,8 @@ const (
 	// ExposedAnnotation of a workload has the TCP ports that its services and their images name, as JSON by container.
 	// It is not in the template, so it starts no new pods.
 	ExposedAnnotation = "compose.rookery.io/exposed"
+	// SharedAnnotation of a workload names the hostPath volumes whose files all peers have, with commas between them.
+	SharedAnnotation = "compose.rookery.io/shared"
 )
 
 // SocketAccountPrefix begins the name of the ServiceAccount of a pod that mounts docker.sock.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -99,4 +100,13 @@ func (o outcome) pins() string {
 	}
 	slices.Sort(all)
 	return strings.Join(all, " ")
+}
+
+func TestAWorkloadNamesItsSharedPaths(t *testing.T) {
+	o := translatedAt(t, threePeers(), `services: {db: {image: x, volumes: ['/own:/own',
+  {type: bind, source: /d, target: /d, x-rookery: {shared: true}}, {type: bind, source: /d, target: /e, x-rookery: {shared: true}}]}}`)
+	shared := objectOf[*appsv1.Deployment](o, "db").Annotations[compose.SharedAnnotation]
+	if !slices.ContainsFunc(o.template("db").Spec.Volumes, func(v v1.Volume) bool { return v.Name == shared && v.HostPath.Path == "/d" }) {
+		t.Errorf("it names %q", shared)
+	}
 }

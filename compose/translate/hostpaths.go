@@ -81,6 +81,11 @@ func (m *mounting) mountHostPath(u user, source string) *v1.VolumeMount {
 	if ofEveryMachine(source) {
 		u.pod.volumeOptions(vm.Name).Optional = true
 	}
+	if u.mount.shared {
+		if names := u.pod.annotations[compose.SharedAnnotation]; !slices.Contains(strings.Split(names, ","), vm.Name) {
+			u.pod.annotations[compose.SharedAnnotation] = strings.TrimPrefix(names+","+vm.Name, ",")
+		}
+	}
 	if bind := u.mount.Bind; bind != nil {
 		m.bindOptions(u, vm, bind)
 	}

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/rebalance"
@@ -280,6 +281,11 @@ func TestObjects(t *testing.T) {
 			o.Pods[0].Spec.Volumes = []corev1.Volume{*parse[corev1.Volume](`{name: v, hostPath: {path: /srv}}`)}
 			o.Pods[0].Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "v"}}
 		}, "deployment/shop/web/survival remark remark: the hostPath /srv"},
+		"all machines have what it writes": {func(o *Objects) {
+			o.Pods[0].Spec.Volumes = []corev1.Volume{*parse[corev1.Volume](`{name: v, hostPath: {path: /srv}}`)}
+			o.Pods[0].Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "v"}}
+			o.Deployments[0].Annotations = map[string]string{compose.SharedAnnotation: "u,v"}
+		}, ""},
 		"nothing makes it again": {func(o *Objects) {
 			o.Deployments, o.Pods[0].OwnerReferences, o.Pods[0].Spec.RestartPolicy = nil, nil, "Always"
 		},

@@ -15,6 +15,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/objects/deviceclaims"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -126,9 +127,10 @@ func (c comparison) tie(pod *corev1.Pod, w workload) string {
 	if w.Kind == "StatefulSet" && pod.Annotations[volume.FailoverAnnotation] == volume.FailoverWait {
 		return "it is annotated " + volume.FailoverAnnotation + ": wait"
 	}
+	shared := strings.Split(w.GetAnnotations()[compose.SharedAnnotation], ",")
 	for i := range pod.Spec.Volumes {
-		if path := pod.Spec.Volumes[i].HostPath; path != nil && writes(pod, pod.Spec.Volumes[i].Name) {
-			return "no other machine has what it writes to the hostPath " + path.Path
+		if v := &pod.Spec.Volumes[i]; v.HostPath != nil && writes(pod, v.Name) && !slices.Contains(shared, v.Name) {
+			return "no other machine has what it writes to the hostPath " + v.HostPath.Path
 		}
 		namespace, name := claimref.Of(pod, &pod.Spec.Volumes[i])
 		claim := find(c.Claims, func(claim *corev1.PersistentVolumeClaim) bool {

@@ -174,6 +174,7 @@ func managedKeys() []key {
 		annotation("compose.rookery.io/volume-labels", claim),
 		annotation("compose.rookery.io/services"),
 		annotation("compose.rookery.io/exposed"),
+		annotation("compose.rookery.io/shared"),
 		annotation("rookery.io/edited-by", "Secret"),
 		label("compose.rookery.io/one-off", "Pod"),
 		annotation("rookery.io/kept", claim),
