@@ -59,7 +59,9 @@ func ephemeralClaim(claim *v1.PersistentVolumeClaim) bool {
 // CheckClaim says which of a claim's annotations are not understood, and so have no effect.
 func CheckClaim(claim *v1.PersistentVolumeClaim) error {
 	var all []error
-	keys := []string{MaxLagAnnotation, KeepDeletedAnnotation, FailoverAnnotation, SizeLimitAnnotation, ImportAnnotation}
+	keys := []string{
+		MaxLagAnnotation, KeepDeletedAnnotation, FailoverAnnotation, SizeLimitAnnotation, ImportAnnotation, PreferredPoolAnnotation,
+	}
 	for _, key := range keys {
 		if value, given := claim.Annotations[key]; given {
 			if err := CheckAnnotation(key, value); err != nil {
@@ -83,6 +85,8 @@ func CheckAnnotation(key, value string) (err error) {
 		err = fmt.Errorf("write %s, or leave it out: the limit is the claim's request", NoSizeLimit)
 	case key == ImportAnnotation && value != ImportFirst:
 		err = fmt.Errorf("write %s, or leave it out", ImportFirst)
+	case (key == PoolAnnotation || key == PreferredPoolAnnotation) && value != "":
+		err = ValidPool(value)
 	}
 	return err
 }

@@ -54,6 +54,8 @@ func TestAnnotationsOfClaims(t *testing.T) {
 		{KeepDeletedAnnotation, "-1h", "such as", 0, day},
 		{KeepDeletedAnnotation, "", "such as", 0, day},
 		{KeepDeletedAnnotation, "9999999d", "such as", 0, day},
+		{PreferredPoolAnnotation, "big", "", 0, day},
+		{PreferredPoolAnnotation, "/mnt/Big", "not the name of a pool", 0, day},
 		{FailoverAnnotation, "Wait", "write wait", 0, day},
 	} {
 		claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{c.key: c.value}}}
