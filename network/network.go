@@ -167,6 +167,8 @@ type Network struct {
 	paths   *paths
 	clients clients
 
+	noStandIns atomic.Pointer[error]
+
 	tunnels
 	podSection
 	resolvers

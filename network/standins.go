@@ -29,11 +29,20 @@ func (n *Network) expectStandIns(ctx context.Context) {
 	trial := "table inet rookery-trial { chain c { " + listened + " jhash tcp sport mod 2 0; }; }"
 	if _, err := runScript(ctx, "--check", trial); err != nil {
 		n.log.Warn("pods resolve no names while the daemon restarts: the kernel needs nft_socket and nft_hash", "err", err)
+		n.noStandIns.Store(&err)
 		return
 	}
 	for _, table := range n.tables {
 		table.Expect(standInsSection)
 	}
+}
+
+// StandInsErr is why no other peer answers this one's pods while its daemon restarts: the kernel refuses the rules.
+func (n *Network) StandInsErr() error {
+	if err := n.noStandIns.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 func (n *Network) setStandIns(ctx context.Context, peers []Peer) (err error) {

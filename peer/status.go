@@ -131,6 +131,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Member: p.members.Member, Loops: loops, Agent: p.agent.Agent, Keys: p.keys, Backups: p.backups.Problems,
 		Pods: p.api.Informers().Core().V1().Pods().Lister(), AuthFailures: p.proxy.AuthFailures, Paths: p.network.Paths,
 		Strays: p.members.Strays, Clones: p.members.Clones, Conflicts: conflicts, Prober: p.prober,
+		StandIns: p.network.StandInsErr,
 		Ports: selfcheck.Ports{
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
 			Masqueraded: p.network.Masqueraded, PublishedOn: p.balancer.PublishedOn,

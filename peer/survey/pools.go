@@ -121,6 +121,13 @@ func imageProblems(p inventory.Pool, what string) (all []admin.Problem) {
 			Do: "check `df -h` and `journalctl -k` on " + p.Peer + " for a full or failing disk. This warning ends after a day",
 		})
 	}
+	if p.AnchorFault != "" {
+		all = append(all, admin.Problem{
+			ID:   poolID(p) + "/freeze",
+			What: fmt.Sprintf("a hypervisor's backup may hang %s, because %s may be frozen after its disk: %s", p.Peer, what, p.AnchorFault),
+			Do:   "remove that cause, and restart rookery there. Until then, turn off the freezing of file systems for that machine",
+		})
+	}
 	if p.ResizeFault != "" {
 		all = append(all, admin.Problem{
 			ID: poolID(p) + "/size", Patience: catchUp, Early: admin.Hidden,

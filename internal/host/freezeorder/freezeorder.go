@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,15 +27,9 @@ import (
 const Anchor = ".rookery-anchor"
 
 // Keep renews the anchor of the image at top whenever the mount table asks for that, until stop is called. The anchor
-// stays then, as pods and their mounts do. Without an image at top it does nothing.
-func Keep(top string, log *slog.Logger) (stop func()) {
-	failed := false
-	report := func(err error) {
-		if err != nil && !failed {
-			log.Error("a hypervisor's backup may hang this machine: turn off its freezing of file systems", "pool", top, "err", err)
-		}
-		failed = err != nil
-	}
+// stays then, as pods and their mounts do. Without an image at top it does nothing. report gets the result of each attempt,
+// and is not called once stop has returned.
+func Keep(top string, report func(error)) (stop func()) {
 	resolved, err := filepath.EvalSymlinks(top)
 	if err == nil {
 		stop, err = watch(func() { report(renew(resolved)) }, report)

@@ -67,6 +67,7 @@ type disk struct {
 	store   Store // nil: it is not open
 	fault   error
 	outage  outage
+	anchor  error // of the last attempt to renew it
 }
 
 func newDisk(cfg Config, name string, e entry) *disk {
@@ -188,11 +189,31 @@ func (d *disk) open(create bool) (Store, error) {
 	if err := store.Remove(context.Background(), scratch); err != nil {
 		d.cfg.Log.Warn("what an interrupted move has copied is not deleted", "pool", d.name, "err", err)
 	}
-	d.unwatch = freezeorder.Keep(filepath.Join(d.replicatedDir(), "pool"), d.cfg.Log)
+	d.unwatch = freezeorder.Keep(filepath.Join(d.replicatedDir(), "pool"), d.noteAnchor)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.store = store
 	return store, nil
+}
+
+func (d *disk) noteAnchor(err error) {
+	d.mu.Lock()
+	was := d.anchor
+	d.anchor = err
+	d.mu.Unlock()
+	if err != nil && was == nil {
+		d.cfg.Log.Error("a hypervisor's backup may hang this machine: turn off its freezing of file systems", "pool", d.name, "err", err)
+	}
+}
+
+// anchorFault is [inventory.Pool.AnchorFault].
+func (d *disk) anchorFault() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.anchor == nil || d.store == nil {
+		return ""
+	}
+	return d.anchor.Error()
 }
 
 // shut closes the store.

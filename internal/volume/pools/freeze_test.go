@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/host/freezeorder"
 	"github.com/rundigitalplatform/rookery/test/poll"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
 )
@@ -50,5 +52,15 @@ func TestPoolIsFrozenBeforeItsDisk(t *testing.T) {
 		must(t, err)
 		must(t, poll.Retry(t.Context(), time.Minute, time.Millisecond, func() error { return poolIsLast(4 + i) }))
 	}
+	if fault := d.anchorFault(); fault != "" {
+		t.Error(fault)
+	}
+	anchor := filepath.Join(dir, "replicated/pool", freezeorder.Anchor)
+	must(t, d.shut())
+	must(t, freezeorder.Release(filepath.Dir(anchor)))
+	must(t, errors.Join(os.Remove(anchor), os.Symlink("nowhere", anchor)))
+	_, err = d.open(false)
+	must(t, err)
+	poll.Until(t, time.Minute, "the anchor's fault is known", func() bool { return d.anchorFault() != "" })
 	must(t, d.release(0))
 }

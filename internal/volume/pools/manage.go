@@ -234,7 +234,7 @@ func (s *Set) States() map[string]string {
 func (s *Set) List() (all []inventory.Pool) {
 	for _, d := range s.all() {
 		x := s.current()
-		p := inventory.Pool{Name: d.name, Dir: d.dir, Successor: x.Pools[d.name].Successor, Data: x.in(d.name)}
+		p := inventory.Pool{Name: d.name, Dir: d.dir, Successor: x.Pools[d.name].Successor, Data: x.in(d.name), AnchorFault: d.anchorFault()}
 		if o := d.lastOutage(); o.lasts || time.Since(o.began) < 24*time.Hour {
 			p.ReadOnly, p.TurnedReadOnly = o.lasts, o.began
 		}

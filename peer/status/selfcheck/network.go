@@ -175,3 +175,13 @@ func (c *Checker) firewall(ctx context.Context, thorough bool) (all []admin.Prob
 	c.open = open
 	return all
 }
+
+// standIns is that the kernel cannot send pods' DNS queries to other peers.
+func (c *Checker) standIns() []admin.Problem {
+	if c.cfg.StandIns == nil || c.cfg.StandIns() == nil {
+		return nil
+	}
+	return []admin.Problem{c.problem("dns-stand-ins", admin.Remark,
+		"its pods resolve no names while its daemon restarts, because the kernel lacks nft_socket or nft_hash",
+		"run `modprobe -a nft_socket nft_hash` there, or install a kernel that has them; then restart rookery")}
+}

@@ -73,7 +73,9 @@ type Config struct {
 	Pods          corelisters.PodLister
 	AuthFailures  func() []ingress.AuthFailure
 	Unenforced    func() runtime.Unenforced
-	Paths         func(ctx context.Context, look bool) []network.Path
+	// StandIns is why no other peer answers DNS for this one; nil: they do.
+	StandIns func() error
+	Paths    func(ctx context.Context, look bool) []network.Path
 	// Conflicts are the load balancer addresses that another machine answers for; nil: there are no such addresses.
 	Conflicts func() []announce.Conflict
 	// Prober knows whether this peer forwards pods' packets; nil: it does.
@@ -100,7 +102,7 @@ func New(cfg Config) *Checker { return &Checker{cfg: cfg} }
 func (c *Checker) Problems(ctx context.Context, thorough bool) []admin.Problem {
 	all := slices.Concat(c.loops(), c.ports(), c.published(), c.signIns(), c.disks(), c.unenforced(), c.trial(), c.paths(ctx),
 		c.conflicts(), c.forwarding(ctx), c.firewall(ctx, thorough), c.strays(), c.clones(), c.keys(), c.backups(),
-		c.masqueraded(), c.overlaps())
+		c.masqueraded(), c.overlaps(), c.standIns())
 	for _, more := range c.cfg.More {
 		all = append(all, more()...)
 	}

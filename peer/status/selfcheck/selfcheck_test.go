@@ -73,3 +73,11 @@ func TestAnOverdueBackupIsHiddenAtFirst(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestAKernelWithoutStandInsIsTold(t *testing.T) {
+	for want, err := range map[string]error{"": nil, "dns-stand-ins": errors.New("no such file")} {
+		if got := ids(New(Config{Self: "h1", StandIns: func() error { return err }}).standIns()); got != want {
+			t.Errorf("with %v: %q", err, got)
+		}
+	}
+}
