@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"golang.org/x/sys/unix"
 )
 
 // FreeName asks next for a name with the time in it, once a second, until the store is not known to have that name.
@@ -70,4 +71,12 @@ func Size(file io.Reader) int64 {
 		}
 	}
 	return 0
+}
+
+// Uncache has the kernel drop what it remembers of a file that [Store.Get] has opened, so that a read gets what the disk
+// has. It is only advice, and does nothing for a file of another machine.
+func Uncache(file io.Reader) {
+	if f, local := file.(*os.File); local {
+		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
+	}
 }

@@ -70,8 +70,7 @@ func (d Directory) fill(f *os.File, r io.Reader) error {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	// Whoever reads the file back gets what the disk has, not what the kernel remembers. This is only advice.
-	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
+	Uncache(f) // for whoever reads it back
 	return nil
 }
 

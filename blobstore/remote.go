@@ -123,6 +123,7 @@ func Send(ctx context.Context, store Store, name string, w http.ResponseWriter) 
 		return err
 	}
 	defer file.Close()
+	Uncache(file) // the receiver may be looking for damage
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	if size := Size(file); size > 0 {

@@ -131,6 +131,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	p.backupSite = backups.New(backups.Config{
 		Self: self.Name, Own: cfg.Backups, Store: p.store, Keys: p.keys, Roster: p.roster, Do: p.remote.Do,
 		ResticDir: resticDir, DataDir: cfg.DataDir, OldLeader: leaderWithout(p, node.BackupsFeature),
+		Pools: func() map[string]string { return p.volumes.PoolDirs() }, // which are made next
 	})
 	p.locks = runner.NewStore(p.store, self.Name)
 	p.volumes, err = volumes.New(volumes.Config{
@@ -181,7 +182,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	})
 	p.backups = schedule.New(schedule.Config{
 		Self: p.id.Name(), Site: p.backupSite, Taker: p.taker, Store: p.store, ReadBack: readBack, Log: p.log,
-		Restoring: p.volumes.Restoring, Restic: p.volumes, Updating: p.volumes.Unsettled,
+		Restoring: p.volumes.Restoring, Restic: p.volumes, ReadRestic: p.volumes.ReadRestic, Updating: p.volumes.Unsettled,
 	})
 	return nil
 }

@@ -22,6 +22,9 @@ var (
 	errFull         = errors.New("full")
 )
 
+// ErrDamaged is that a check has found errors in a repository.
+var ErrDamaged = errors.New("the repository is damaged")
+
 // exitIncomplete is restic's exit status for errIncomplete.
 const exitIncomplete = 3
 
@@ -103,6 +106,8 @@ func (r Repository) explain(ctx context.Context, verb string, err error, said la
 		cure = "root on each peer must be able to log in with `ssh` without a prompt"
 	case has("is there a repository at"):
 		f.kind = errNoRepository
+	case has("repository contains errors"):
+		f.kind = ErrDamaged
 	case has("unknown flag"):
 		cure = "install restic 0.14 or newer"
 	}

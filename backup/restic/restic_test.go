@@ -349,3 +349,27 @@ func TestTimeAloneIsNoProgress(t *testing.T) {
 		t.Errorf("%d steps, want 3", steps)
 	}
 }
+
+func TestRotIsFoundInItsPart(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, t.TempDir())
+	s.write(t, "file", 1<<20)
+	s.backUp(t, "1", 1)
+	all := Part{N: 1, Of: 1, Rate: 8 << 20}
+	must(t, s.ReadPart(t.Context(), all))
+	packs, err := filepath.Glob(filepath.Join(s.Address, "data/*/*"))
+	must(t, err)
+	for _, pack := range packs {
+		if data, err := os.ReadFile(pack); err == nil && len(data) > 1<<19 {
+			data[1000]++
+			must(t, os.WriteFile(pack, data, 0o600))
+		}
+	}
+	if err := s.ReadPart(t.Context(), all); !errors.Is(err, ErrDamaged) {
+		t.Errorf("a changed byte: %v", err)
+	}
+	s.Address += "/away"
+	if err := s.ReadPart(t.Context(), all); err == nil || errors.Is(err, ErrDamaged) {
+		t.Errorf("a repository that is away: %v", err)
+	}
+}

@@ -19,6 +19,8 @@ type Problem struct {
 	// Patience is how long it may pass by itself; 0: as long as any problem. Hidden: it is not shown meanwhile.
 	Patience time.Duration
 	Hidden   bool
+	// Critical: no backup is known to be good.
+	Critical bool
 }
 
 // Problems are what is wrong with the settings and the newest backups, from this peer's copy of the store.
@@ -52,7 +54,32 @@ func (s *Scheduler) problems() (all []Problem) {
 		problem.ID = "backup/schedule"
 		all = append(all, *problem)
 	}
+	if l, err := readLedger(s.cfg.Store); err == nil { // else the leader writes it anew
+		all = append(all, l.problems(to.To)...)
+	}
 	return all
+}
+
+// problems is that backups at a destination are damaged or gone.
+func (l ledger) problems(to string) []Problem {
+	flawed := l.flawed()
+	if len(flawed) == 0 || !strings.HasSuffix(l.Place, to) {
+		return nil
+	}
+	newest := flawed[len(flawed)-1]
+	p := Problem{
+		ID: "backup/damaged", Critical: len(flawed) == len(l.Files),
+		What: fmt.Sprintf("the backup %s in %s %s", newest, to, l.Files[newest].describe()),
+		Do: "check that disk or server, and what else writes to it. Then delete what `rookery backup list` marks as " +
+			"damaged, and run `rookery backup schedule --now`; or choose another `rookery backup schedule DESTINATION`",
+	}
+	if len(flawed) > 1 {
+		p.What += fmt.Sprintf(", and %d more cannot be relied on", len(flawed)-1)
+	}
+	if p.Critical {
+		p.What += "; no good backup is left"
+	}
+	return []Problem{p}
 }
 
 // trouble is why there is no recent whole backup; nil: there is one.

@@ -1,13 +1,13 @@
 package schedule
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -63,7 +63,7 @@ func (r record) outdated(old []string) (all []string) {
 }
 
 // reconcile forgets which backup is the newest whole one, unless that is there and the record knows the newest of
-// the names, which are sorted. The record of a restored cluster is older than the backup that it came from.
+// the names, which are those of the good backups, sorted. The record of a restored cluster is older than the backup that it came from.
 func (r *record) reconcile(names []string, of backup.Info) {
 	last := backup.Info{Cluster: of.Cluster, Series: of.Series, Made: r.Last, Scheduled: true}.Name(nil)
 	if !slices.Contains(names, r.Whole) || strings.TrimSuffix(names[len(names)-1], backup.Encrypted) != last {
@@ -109,27 +109,35 @@ func (s *Scheduler) series() string {
 }
 
 func readRecord(store raftstore.Store) (r record, err error) {
-	kv, _ := store.Get(recordKey)
-	if kv == nil {
-		return r, nil
-	}
-	if err := json.Unmarshal(kv.Value, &r); err != nil {
-		return r, fmt.Errorf("read the record of backups: %w", err)
-	}
-	return r, nil
+	err = load(store, recordKey, &r)
+	return r, err
 }
 
 // write replaces the record if it has changed.
 func (r record) write(ctx context.Context, store raftstore.Store) error {
-	if old, err := readRecord(store); err == nil && reflect.DeepEqual(old, r) {
-		return nil
+	return put(ctx, store, recordKey, r)
+}
+
+// load decodes the value of a key, if it has one.
+func load(store raftstore.Store, key string, into any) error {
+	if kv, _ := store.Get(key); kv != nil {
+		if err := json.Unmarshal(kv.Value, into); err != nil {
+			return fmt.Errorf("read the record of backups: %w", err)
+		}
 	}
-	value, err := json.Marshal(r)
+	return nil
+}
+
+// put writes nothing if the key has that value already.
+func put(ctx context.Context, store raftstore.Store, key string, v any) error {
+	value, err := json.Marshal(v)
 	if err != nil {
 		return fmt.Errorf("encode the record of backups: %w", err)
 	}
-	if _, err := store.Txn(ctx,
-		raftstore.Txn{{Key: recordKey, If: raftstore.Any, Kind: raftstore.Put, Value: value}}); err != nil {
+	if old, _ := store.Get(key); old == nil && string(value) == "{}" || old != nil && bytes.Equal(old.Value, value) {
+		return nil
+	}
+	if _, err := store.Txn(ctx, raftstore.Txn{{Key: key, If: raftstore.Any, Kind: raftstore.Put, Value: value}}); err != nil {
 		return fmt.Errorf("write the record of backups: %w", err)
 	}
 	return nil

@@ -68,6 +68,45 @@ func expired(newest *backup.Backup, earlier, deleted []string) func(name string)
 	}
 }
 
+// resticLedger is how reading the data of a repository goes. After each backup the next part is read.
+type resticLedger struct {
+	Address string `json:"address,omitempty"` // without a password
+	Due     bool   `json:"due,omitempty"`
+	Parts   int    `json:"parts,omitempty"` // how many have been read
+	// Failed is why the last part was not read; "": it was. Damaged: the reason is in the repository.
+	Failed  string `json:"failed,omitempty"`
+	Damaged bool   `json:"damaged,omitempty"`
+}
+
+// saved notes a backup to a repository; "": to none.
+func (r *resticLedger) saved(address string) {
+	if address != r.Address {
+		*r = resticLedger{Address: address}
+	}
+	r.Due = address != ""
+}
+
+// scrubRestic reads the next part. One with damage is read again after each backup, until it is repaired.
+func (s *Scheduler) scrubRestic(term, ctx context.Context, r resticLedger) error {
+	of := int(max(1, min(longestPeriod/s.cfg.Settings.Every, restic.MaxParts)))
+	part := restic.Part{N: r.Parts%of + 1, Of: of, Rate: readRate}
+	err := s.cfg.ReadRestic(ctx, part)
+	switch r.Due = false; {
+	case term.Err() != nil:
+		return nil // the next leader reads it
+	case ctx.Err() != nil && !r.Damaged: // it has given way to a backup, and would do so each time
+		r.Parts++
+	case err == nil:
+		r.Parts, r.Failed, r.Damaged = r.Parts+1, "", false
+		s.cfg.Log.Info("restic data read back", "component", "backup", "part", part.N, "of", part.Of)
+	case errors.Is(err, restic.ErrDamaged) || !r.Damaged:
+		r.Failed, r.Damaged = err.Error(), errors.Is(err, restic.ErrDamaged)
+		s.cfg.Log.Error("restic data was not read back", "component", "backup", "err", err)
+	}
+	_, err = s.noteLedger(term, func(l *ledger) { l.Restic = r })
+	return err
+}
+
 // resticProblems are what is wrong with restic on this peer, or with the repository.
 func (s *Scheduler) resticProblems() []Problem {
 	if s.cfg.Settings.Restic.Address == "" {
@@ -78,10 +117,24 @@ func (s *Scheduler) resticProblems() []Problem {
 			Do: err.Error() + ", on every peer"}}
 	}
 	// A record that cannot be read is backup/schedule's to tell.
+	l, err := readLedger(s.cfg.Store)
+	if err != nil || l.Restic.Address != s.cfg.Settings.Restic.String() {
+		l = ledger{}
+	}
+	if l.Restic.Damaged {
+		return []Problem{{ID: "backup/restic", Critical: true,
+			What: "the restic repository is damaged, so even new backups may lack files, and none expires: " + l.Restic.Failed,
+			Do: "check its disk. Repair it as `restic check --read-data` advises, and run `rookery backup schedule --now`; " +
+				"or begin a new one with `rookery backup schedule --restic REPOSITORY`"}}
+	}
 	if r, err := readRecord(s.cfg.Store); err == nil && r.Restic != "" {
 		return []Problem{{ID: "backup/restic", What: "the restic repository could not be pruned or checked: " + r.Restic,
 			Do: "run `restic check` on it for details. If its server refuses deletions, run `rookery backup schedule " +
 				"--restic-append-only`, or set backup-restic-append-only. `rookery backup schedule --now` tries again"}}
+	}
+	if l.Restic.Failed != "" {
+		return []Problem{{ID: "backup/restic", What: "the data in the restic repository could not be read back: " + l.Restic.Failed,
+			Do: "when the cause is gone, `rookery backup schedule --now` tries again"}}
 	}
 	return nil
 }

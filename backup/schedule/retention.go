@@ -12,14 +12,14 @@ import (
 )
 
 // prune records that b was stored, and then deletes those of the earlier ones that can go.
-func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, earlier []string, b *backup.Backup) (
+func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, l ledger, earlier []string, b *backup.Backup) (
 	deleted []string, err error) {
 	if ctx.Err() != nil { // the settings may be others by now
 		return nil, context.Cause(ctx)
 	}
 	name := b.Name(s.cfg.Settings.Key)
 	r, err := s.note(ctx, func(r *record) {
-		r.reconcile(earlier, b.Info)
+		r.reconcile(l.good(earlier), b.Info)
 		r.Served, r.Tried = s.cfg.Settings.Request, s.cfg.Settings.Request
 		flaws := b.Doubts()
 		if lacks := b.Lacking(); lacks != nil {
@@ -46,6 +46,12 @@ func (s *Scheduler) expire(ctx context.Context, store blobstore.Store, r record,
 			return nil, err
 		}
 	}
+	l, err := readLedger(s.cfg.Store)
+	if err != nil || l.Restic.Damaged { // it is not known which backups need the damaged data
+		return nil, err
+	}
+	// Flawed backups go before good ones, however new they are.
+	names = slices.Concat(slices.DeleteFunc(slices.Clone(names), l.sound), l.good(names))
 	for _, old := range r.outdated(backup.Old(names, newest.Cluster, s.cfg.Settings.Keep)) {
 		if s.cfg.Settings.spares(old, newest) {
 			continue
@@ -55,6 +61,9 @@ func (s *Scheduler) expire(ctx context.Context, store blobstore.Store, r record,
 		}
 		if err := store.Remove(ctx, incomplete.Marker(old)); err != nil {
 			s.cfg.Log.Warn("backups", "err", err)
+		}
+		if _, err := s.noteLedger(ctx, func(l *ledger) { l.forget(old) }); err != nil {
+			return nil, err
 		}
 		deleted = append(deleted, old)
 		s.cfg.Log.Info("old backup deleted", "component", "backup", "name", old, "keep", s.cfg.Settings.Keep)
@@ -71,10 +80,10 @@ func (to Settings) spares(name string, newest backup.Info) bool {
 
 // makeRoom deletes the backups that are too many even without a new one, as after Keep was lowered for a full disk.
 // A failure is no reason to make no backup, and prune meets it again.
-func (s *Scheduler) makeRoom(ctx context.Context, store blobstore.Store, names []string, newest backup.Info) (
-	deleted []string) {
+func (s *Scheduler) makeRoom(ctx context.Context, store blobstore.Store, l ledger, names []string,
+	newest backup.Info) (deleted []string) {
 	r, err := readRecord(s.cfg.Store)
-	if r.reconcile(names, newest); err == nil && r.Whole != "" && ctx.Err() == nil {
+	if r.reconcile(l.good(names), newest); err == nil && r.Whole != "" && ctx.Err() == nil {
 		newest.Made, newest.Scheduled = r.Last, true
 		deleted, err = s.expire(ctx, store, r, names, newest)
 	}

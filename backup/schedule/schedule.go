@@ -1,15 +1,19 @@
-// Package schedule has the leader store a backup every so often, read it back, and delete the oldest. How that goes is
-// a record in the store, so that every peer can tell of it. Package take makes the backups.
+// Package schedule has the leader store a backup every so often, read it back, and delete the oldest. In between it
+// reads the kept ones again, to find damage. How that goes is in the store, so that every peer can tell of it. Package
+// take makes the backups.
 package schedule
 
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/internal/incomplete"
+	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -38,6 +42,8 @@ type Config struct {
 	Store    raftstore.Store // has the record
 	ReadBack ReadBack
 	Restic   Restic // is needed if the settings name a repository
+	// ReadRestic is [restic.Repository.ReadPart] on this peer; nil: the data in the repository is not read back.
+	ReadRestic func(context.Context, restic.Part) error
 	// Restoring tells whether the files of a volume are still in a backup: then none is deleted, and the next waits.
 	Restoring func(context.Context) (bool, error)
 	// Updating tells whether a volume is in an update or a restore: a backup of volumes waits for that.
@@ -52,6 +58,8 @@ type Scheduler struct {
 	cfg Config
 	// postponed is since when the backup that is due waits for an update. Only [Scheduler.Lead] uses it.
 	postponed time.Time
+	// redone is when a lost backup last made a new one due. Only [Scheduler.Lead] uses it.
+	redone time.Time
 }
 
 // New returns a scheduler that does not run yet.
@@ -64,24 +72,29 @@ func (s *Scheduler) run(ctx context.Context) {
 		return
 	}
 	log := s.cfg.Log.With("component", "backup", "to", to.To)
-	for {
+	for ctx.Err() == nil {
 		next, err := s.backUp(ctx)
 		if err != nil && ctx.Err() == nil {
-			if next = retryAfter; errors.As(err, new(mountpoint.Unmounted)) {
-				next = time.Minute // looking is cheap, and a NAS may only be slower to boot
-			}
+			next = retryIn(err)
 			log.Error("no backup was made, trying again", "err", err, "in", next)
 			why := err.Error()
 			if _, err := s.note(ctx, func(r *record) { r.Failed, r.Tried = why, to.Request }); err != nil {
 				log.Warn("backups", "err", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(next):
+		if err != nil || !s.postponed.IsZero() { // a backup is still due
+			backoff.Sleep(ctx, next)
+		} else {
+			s.idle(ctx, next)
 		}
 	}
+}
+
+func retryIn(err error) time.Duration {
+	if errors.As(err, new(mountpoint.Unmounted)) {
+		return time.Minute // looking is cheap, and a NAS may only be slower to boot
+	}
+	return retryAfter
 }
 
 // backUp makes a backup if it is time for one, and deletes the oldest. next is how long the one after that can wait.
@@ -93,23 +106,20 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 	if err := s.checkMounts(ctx); err != nil {
 		return 0, err
 	}
-	store, err := blobstore.OrOpen(to.Store, to.To)
+	scrubber, err := s.newScrubber()
 	if err != nil {
 		return 0, err
 	}
-	id, err := s.cfg.Taker.ClusterID()
+	l, listed, err := scrubber.survey(ctx)
 	if err != nil {
 		return 0, err
 	}
-	own := backup.Info{Cluster: id, Series: s.series()}
-	names, newest, err := backupsIn(ctx, store, own)
-	if err != nil {
-		return 0, err
-	}
+	store, own := scrubber.store, scrubber.own
+	names, newest := l.backupsIn(listed, own)
 	// A longer wait would be for a backup of the future: the clock was wrong.
-	if left := s.interval() - time.Since(newest); left > 0 && left <= to.Every && !s.requested() {
+	if left := s.interval() - time.Since(newest); left > 0 && left <= to.Every && !s.requested() && !l.Redo {
 		_, err := s.note(ctx, func(r *record) {
-			r.reconcile(names, own)
+			r.reconcile(l.good(names), own)
 			if r.Whole == "" && (r.Failed != "" || r.Last.IsZero()) { // else Last is when the newest was made
 				r.Last = newest
 			}
@@ -120,12 +130,12 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 	if s.postpone(ctx) {
 		return updatePoll, nil
 	}
-	surplus := s.makeRoom(ctx, store, names, own)
+	surplus := s.makeRoom(ctx, store, l, names, own)
 	b, err := s.save(ctx, store)
 	if err != nil {
 		return 0, err
 	}
-	deleted, err := s.prune(ctx, store, names, b)
+	deleted, err := s.prune(ctx, store, l, names, b)
 	if err != nil {
 		return 0, err
 	}
@@ -197,7 +207,8 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 }
 
 // putVerified stores a backup and reads it back, where the store allows that. A file that cannot be restored is
-// deleted, so that it does not push out one that can. Volumes that cannot are noted in b.
+// deleted, so that it does not push out one that can. Volumes that cannot are noted in b, and the file's checksum
+// in the ledger.
 func (s *Scheduler) putVerified(ctx context.Context, store blobstore.Store, b *backup.Backup) (bool, error) {
 	key, err := s.cfg.Settings.Key.ForReadBack()
 	if err != nil {
@@ -206,7 +217,8 @@ func (s *Scheduler) putVerified(ctx context.Context, store blobstore.Store, b *b
 	name := b.Name(key)
 	file, atMost := b.Open(key)
 	defer file.Close()
-	if err := store.Put(ctx, name, file, atMost); err != nil {
+	sum := newSummer()
+	if err := store.Put(ctx, name, io.TeeReader(file, sum), atMost); err != nil {
 		return false, err
 	}
 	volumes, verified, err := s.cfg.ReadBack(ctx, store, name, key)
@@ -216,23 +228,25 @@ func (s *Scheduler) putVerified(ctx context.Context, store blobstore.Store, b *b
 	if verified {
 		b.Volumes = volumes
 	}
+	if err == nil {
+		_, err = s.noteLedger(ctx, func(l *ledger) {
+			l.Files[name], l.Redo = entry{Sum: sum.String(), Bytes: sum.bytes, Read: time.Now().UTC()}, false
+			l.Restic.saved(s.cfg.Settings.Restic.String())
+		})
+	}
 	return verified, err
 }
 
-// backupsIn are the names of the scheduled backups of a cluster's series, sorted, and when the newest was stored;
-// zero: there is none.
-func backupsIn(ctx context.Context, store blobstore.Store, of backup.Info) (names []string, newest time.Time, err error) {
-	all, err := store.List(ctx)
-	if err != nil {
-		return nil, newest, err
-	}
-	for _, f := range all {
+// backupsIn are the names of the scheduled backups of a cluster's series, sorted, and when the newest good one was
+// stored; zero: there is none.
+func (l ledger) backupsIn(listed []blobstore.File, of backup.Info) (names []string, newest time.Time) {
+	for _, f := range listed {
 		if !of.InSeries(f.Name) {
 			continue
 		}
-		if names = append(names, f.Name); f.At.After(newest) {
+		if names = append(names, f.Name); f.At.After(newest) && l.sound(f.Name) {
 			newest = f.At
 		}
 	}
-	return names, newest, nil
+	return names, newest
 }

@@ -258,3 +258,10 @@ func TestChangedSettings(t *testing.T) {
 		}
 	}
 }
+
+// backupsIn are the scheduled backups in a store.
+func backupsIn(ctx context.Context, store blobstore.Store, of backup.Info) ([]string, time.Time, error) {
+	listed, err := store.List(ctx)
+	names, newest := ledger{}.backupsIn(listed, of)
+	return names, newest, err
+}

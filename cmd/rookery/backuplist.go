@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/save"
+	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -28,6 +29,8 @@ type listedBackup struct {
 	Stored time.Time `json:"stored"`
 	// Incomplete: it lacked a volume or files when it was made.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Damaged: the schedule has not read it back as it was written.
+	Damaged bool `json:"damaged,omitempty"`
 }
 
 func backupListCommand() *cobra.Command {
@@ -51,10 +54,7 @@ func backupListCommand() *cobra.Command {
 // listBackups returns those at the address in args, or else the site's, the oldest first.
 func listBackups(ctx context.Context, args []string) (store string, all []listedBackup, err error) {
 	if len(args) > 0 {
-		files, incomplete, err := save.ListMarked(ctx, args[0])
-		for _, f := range files {
-			all = append(all, listedBackup{Name: f.Name, Bytes: f.Bytes, Stored: f.At, Incomplete: incomplete[f.Name]})
-		}
+		all, err = listBackupsAt(ctx, args[0])
 		return args[0], all, err
 	}
 	var site struct {
@@ -74,6 +74,24 @@ func listBackups(ctx context.Context, args []string) (store string, all []listed
 	return site.To, site.Items, err
 }
 
+func listBackupsAt(ctx context.Context, address string) (all []listedBackup, _ error) {
+	store, err := blobstore.Open(address)
+	if err != nil {
+		return nil, err
+	}
+	files, incomplete, err := save.ListIn(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	beside, err := store.List(ctx)
+	for _, f := range files {
+		marker := backup.DamageMarker(f.Name)
+		all = append(all, listedBackup{Name: f.Name, Bytes: f.Bytes, Stored: f.At, Incomplete: incomplete[f.Name],
+			Damaged: slices.ContainsFunc(beside, func(other blobstore.File) bool { return other.Name == marker })})
+	}
+	return all, err
+}
+
 func printBackups(out io.Writer, store string, all []listedBackup) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintf(out, "There are no backups in %s.\n", store)
@@ -83,7 +101,9 @@ func printBackups(out io.Writer, store string, all []listedBackup) error {
 	fmt.Fprintln(w, "NAME\tSIZE\tAGE")
 	for _, f := range all {
 		size, note := units.BytesSize(float64(f.Bytes)), ""
-		if f.Incomplete {
+		if f.Damaged {
+			note = "\tDAMAGED: use another; `rookery backup verify` says what is intact"
+		} else if f.Incomplete {
 			note = "\tincomplete: `rookery backup verify` says what it lacks"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s%s\n", f.Name, size, ago(time.Since(f.Stored)), note)

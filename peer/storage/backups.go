@@ -46,6 +46,7 @@ type backupFile struct {
 	Foreign    bool      `json:"foreign"` // of another cluster
 	Incomplete bool      `json:"incomplete,omitempty"`
 	Stored     time.Time `json:"stored"`
+	Damaged    bool      `json:"damaged,omitempty"` // it was not read back as it was written
 }
 
 func (s *Server) listBackups(r *http.Request) (any, error) {
@@ -74,11 +75,17 @@ func (s *Server) backups(ctx context.Context, to schedule.Settings) (backupList,
 	if err = cmp.Or(context.Cause(ctx), err); err != nil {
 		list.Error = err.Error()
 	}
+	var damaged map[string]string
+	if s.cfg.Damaged != nil {
+		if damaged, err = s.cfg.Damaged(); err != nil {
+			return list, err
+		}
+	}
 	for _, f := range files {
 		list.Items = append(list.Items, backupFile{
 			Name: f.Name, Bytes: f.Bytes, Made: madeAt(f), Scheduled: backup.IsScheduled(cluster, f.Name),
 			Encrypted: strings.HasSuffix(f.Name, backup.Encrypted), Foreign: !backup.IsOf(cluster, f.Name),
-			Incomplete: incomplete[f.Name], Stored: f.At.UTC(),
+			Incomplete: incomplete[f.Name], Stored: f.At.UTC(), Damaged: damaged[f.Name] != "",
 		})
 	}
 	slices.SortStableFunc(list.Items, func(a, b backupFile) int { return b.Made.Compare(a.Made) })

@@ -30,7 +30,7 @@ type catalog struct {
 	indexes atomic.Value       // a map[backupFile]restore.Index, which is replaced and never changed
 }
 
-// backupFiles returns this cluster's backups at their destination, and says which cannot be read.
+// backupFiles returns this cluster's good backups at their destination, and says which cannot be read.
 func (s *Server) backupFiles(ctx context.Context) ([]restorepoint.BackupFile, []string) {
 	to, err := s.settings()
 	if err != nil {
@@ -64,7 +64,7 @@ func (s *Server) readCatalog(ctx context.Context, to schedule.Settings) (all []r
 	}
 	earlier, _ := s.catalog.indexes.Load().(map[backupFile]restore.Index)
 	known := map[backupFile]restore.Index{}
-	for _, f := range slices.DeleteFunc(list.Items, func(f backupFile) bool { return f.Foreign }) {
+	for _, f := range slices.DeleteFunc(list.Items, func(f backupFile) bool { return f.Foreign || f.Damaged }) {
 		saved, cached := earlier[f]
 		if !cached {
 			if saved, err = fileIn(to, f.Name).Index(ctx); err != nil {

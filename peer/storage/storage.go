@@ -62,6 +62,8 @@ type Config struct {
 	Alive  func(peer string) bool
 	// Site takes the place of Backups.
 	Site schedule.Site
+	// Damaged is [schedule.Damaged]. It may be nil.
+	Damaged func() (map[string]string, error)
 	// Leader is "" while there is none.
 	Leader func() string
 	// Scrub is that of a move. It may be nil.

@@ -61,6 +61,15 @@ func newLoop(log *slog.Logger, failure string, apply func(context.Context) error
 
 func (p *pooling) changed() { p.telling.Changed(0); p.mover.loop.Changed(0) }
 
+// PoolDirs are the directories of this peer's pools, by name.
+func (v *Volumes) PoolDirs() map[string]string {
+	dirs := map[string]string{}
+	for _, pool := range v.pools.List() {
+		dirs[pool.Name] = pool.Dir
+	}
+	return dirs
+}
+
 // RunPools looks after the pools until ctx ends.
 func (v *Volumes) RunPools(ctx context.Context) error {
 	p, core := v.pools, v.cfg.API.Informers().Core().V1()

@@ -111,3 +111,8 @@ func (v *Volumes) PruneRestic(ctx context.Context, cluster string, expired func(
 func (v *Volumes) CheckRestic(ctx context.Context) error {
 	return v.withRestic(nil, func(r restic.Repository) error { return r.Check(ctx) })
 }
+
+// ReadRestic is [restic.Repository.ReadPart] on this peer.
+func (v *Volumes) ReadRestic(ctx context.Context, part restic.Part) error {
+	return v.withRestic(nil, func(r restic.Repository) error { return r.ReadPart(ctx, part) })
+}

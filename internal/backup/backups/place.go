@@ -11,17 +11,15 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
-// checkPlaces is checkPlace for the directories of a plan that are on this peer.
-func (s *Site) checkPlaces(p plan) error {
+// directories are those of a plan that are on this peer.
+func (s *Site) directories(p plan) (all []string) {
 	if owner, dir := p.directory(); dir != "" && (owner == "" || owner == s.cfg.Self) {
-		if err := s.checkPlace(dir); err != nil {
-			return err
-		}
+		all = append(all, dir)
 	}
 	if filepath.IsAbs(p.Restic) {
-		return s.checkPlace(p.Restic)
+		all = append(all, p.Restic)
 	}
-	return nil
+	return all
 }
 
 // checkPlace refuses a directory, which need not exist, if it is part of what a backup is to outlive.

@@ -35,14 +35,14 @@ func (p probe) prefix() string { return "rookery-test-" + p.ID + "-" }
 
 // finding is a peer's answer. One that neither wrote nor misses the directory is not the peer that the plan names.
 type finding struct {
-	Peer       string `json:"peer"`
-	Missing    bool   `json:"missing,omitempty"`
-	Wrote      bool   `json:"wrote,omitempty"`
-	Sees       int    `json:"sees,omitempty"` // test files, with its own
-	Mount      string `json:"mount,omitempty"`
-	Risk       string `json:"risk,omitempty"`       // why the directory is a poor place
-	Repository string `json:"repository,omitempty"` // restic's ID
-	Failure    string `json:"failure,omitempty"`
+	Peer       string   `json:"peer"`
+	Missing    bool     `json:"missing,omitempty"`
+	Wrote      bool     `json:"wrote,omitempty"`
+	Sees       int      `json:"sees,omitempty"` // test files, with its own
+	Mount      string   `json:"mount,omitempty"`
+	Risks      []string `json:"risks,omitempty"`      // why its directories are poor places
+	Repository string   `json:"repository,omitempty"` // restic's ID
+	Failure    string   `json:"failure,omitempty"`
 }
 
 func (s *Site) answerProbe(r *http.Request) (any, error) {
@@ -80,13 +80,18 @@ func (s *Site) test(ctx context.Context, request probe, f *finding) error {
 	if request.Remove {
 		return store.Remove(ctx, request.prefix()+f.Peer)
 	}
-	if err := s.checkPlaces(p); err != nil {
-		return err
+	for _, dir := range s.directories(p) {
+		if err := s.checkPlace(dir); err != nil {
+			return err
+		}
 	}
 	if err := write(ctx, store, request, f); err != nil || f.Missing {
 		return err
 	}
-	f.Repository, err = s.openRestic(ctx, p) // second, since it may be inside the destination
+	if f.Repository, err = s.openRestic(ctx, p); err != nil { // second, since it may be inside the destination
+		return err
+	}
+	f.Risks, err = s.risks(p.To, p.Restic)
 	return err
 }
 
@@ -97,7 +102,7 @@ func write(ctx context.Context, store blobstore.Store, request probe, f *finding
 		return nil
 	} else if dir != "" {
 		f.Mount, err = prepare(dir, p.Mounts[f.Peer], "")
-		if f.Missing, f.Risk = errors.Is(err, fs.ErrNotExist), risk(f.Mount); f.Missing {
+		if f.Missing = errors.Is(err, fs.ErrNotExist); f.Missing {
 			return nil
 		}
 		if err != nil {
@@ -145,16 +150,4 @@ func prepare(dir, was, tried string) (point string, err error) {
 		err = os.Mkdir(dir, 0o700)
 	}
 	return point, err
-}
-
-// risk says why the file system at a mount point is a poor place for backups; "": nothing is known against it.
-func risk(point string) string {
-	var stat unix.Statfs_t
-	switch {
-	case point == "/":
-		return "on the system disk, and is lost with it"
-	case unix.Statfs(point, &stat) == nil && stat.Type == unix.TMPFS_MAGIC:
-		return "in memory, and is lost at a reboot"
-	}
-	return ""
 }

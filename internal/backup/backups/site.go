@@ -47,13 +47,16 @@ type Config struct {
 	Do        func(peer string, r *http.Request) (*http.Response, error)
 	ResticDir string
 	DataDir   string // this peer's
+	// Pools returns the directories of this peer's pools, by name.
+	Pools func() map[string]string
 	// OldLeader names the leader if its version ignores the schedule.
 	OldLeader func() string
 }
 
 // Site is the schedule as this peer sees it. It is safe for concurrent use.
 type Site struct {
-	cfg Config
+	cfg   Config
+	watch riskWatch
 
 	mu       sync.Mutex
 	settings schedule.Settings

@@ -52,7 +52,8 @@ func newWorld(t *testing.T, own schedule.Settings) *world {
 	}
 	for name, roster := range map[string]others{"h1": {"h2", "h3"}, "h2": {"h1", "h3"}, "h3": {"h1", "h2"}} {
 		w.sites[name], w.muxes[name] = New(Config{Self: name, Own: own, Store: w.store, Keys: keys, Roster: roster, OldLeader: func() string { return "" },
-			Do: func(_ string, r *http.Request) (*http.Response, error) { return w.RoundTrip(r) }}), http.NewServeMux()
+			Pools: func() map[string]string { return nil },
+			Do:    func(_ string, r *http.Request) (*http.Response, error) { return w.RoundTrip(r) }}), http.NewServeMux()
 		w.sites[name].Register(w.muxes[name])
 	}
 	return w
@@ -208,10 +209,10 @@ func TestANewDiskGetsTheDirectory(t *testing.T) {
 }
 
 func TestAccept(t *testing.T) {
-	first := finding{Peer: "h1", Wrote: true, Sees: 1, Risk: "in memory"}
+	first := finding{Peer: "h1", Wrote: true, Sees: 1}
 	for want, found := range map[string][]finding{
 		"[] <nil>":             {first, {Peer: "h2", Wrote: true, Sees: 2}},
-		"is in memory":         {first, {Peer: "h2"}},
+		"is in memory. Prefer": {first, {Peer: "h2", Risks: []string{"it is in memory"}}},
 		"as h1:/mnt":           {first, {Peer: "h2", Missing: true}},
 		"or create it":         {{Peer: "h1", Missing: true}},
 		"files that h1 writes": {first, {Peer: "h2", Wrote: true, Sees: 1}},

@@ -107,9 +107,9 @@ func (p *plan) accept(found []finding) (warnings []string, _ error) {
 			return nil, fmt.Errorf("%s on %s does not have the files that %s writes: name storage that all peers share, "+
 				"or the disk of one peer, as PEER:/PATH", p.To, f.Peer, writers[0].Peer)
 		}
-		if f.Risk != "" && len(writers) == 1 {
-			warnings = append(warnings, fmt.Sprintf("%s on %s is %s. Prefer a USB disk, a NAS or a bucket.", dir, f.Peer, f.Risk))
-		}
+	}
+	if i := slices.IndexFunc(found, func(f finding) bool { return len(f.Risks) > 0 }); i >= 0 {
+		warnings = append(warnings, fmt.Sprintf("%s. Prefer %s.", strings.Join(found[i].Risks, "; "), betterPlace))
 	}
 	p.Mounts = mounts
 	return warnings, nil

@@ -168,6 +168,9 @@ func (c *Checker) backups() (all []admin.Problem) {
 		if p.Hidden {
 			problem.Early = admin.Hidden
 		}
+		if p.Critical {
+			problem.Severity = admin.Critical
+		}
 		all = append(all, problem)
 	}
 	return all

@@ -88,7 +88,7 @@ function Stored({ schedule: { to, last } }: { schedule: Schedule }) {
 function Files({ backups }: { backups: Backups }) {
   const { items, error, peer } = backups;
   const now = <Button small look="primary" icon={Archive} onClick={() => { backUpNow(backups); }}>Back up now</Button>;
-  const kind = (b: Backup) => <Badge tone={b.foreign || b.incomplete ? "warn" : b.scheduled ? "idle" : "accent"}>
+  const kind = (b: Backup) => b.damaged ? <Badge tone="bad">Damaged</Badge> : <Badge tone={b.foreign || b.incomplete ? "warn" : b.scheduled ? "idle" : "accent"}>
     {b.foreign ? "Another cluster" : b.incomplete ? "Incomplete" : b.scheduled ? "Scheduled" : "Manual"}</Badge>;
   const empty = error
     ? <Note tone="bad" title={`${peer} cannot list the backups`}>{error}</Note>
@@ -103,8 +103,10 @@ function Files({ backups }: { backups: Backups }) {
           title: "",
           cell: (b) => (
             <>
-              <Button small icon={RotateCcw} label={`Restore from ${b.name}`}
-                onClick={() => { restoreBackup(b, backups); }}>Restore</Button>
+              {!b.damaged && (
+                <Button small icon={RotateCcw} label={`Restore from ${b.name}`}
+                  onClick={() => { restoreBackup(b, backups); }}>Restore</Button>
+              )}
               <Button small look="quiet" icon={Download} label={`Download ${b.name}`}
                 onClick={() => { downloadBackup(b, backups); }} />
             </>

@@ -94,6 +94,8 @@ export interface Backup {
   encrypted: boolean;
   foreign: boolean;
   incomplete?: boolean;
+  /** It was not read back as it was written. */
+  damaged?: boolean;
 }
 
 /** As peer/admin.BackupSchedule. */
