@@ -24,8 +24,10 @@ type Plan struct {
 	// Common is the claim by which the project's volumes are one group; "": none is needed.
 	Common string
 	// Ties say what keeps services on one machine, and so from surviving it.
-	Ties     []string
-	Findings []Finding
+	Ties []string
+	// Ineffective are the services that run, and cannot do their job without control of Docker.
+	Ineffective []string
+	Findings    []Finding
 }
 
 // Service says where a service of the file runs. Services that share a network namespace share a workload.

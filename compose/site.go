@@ -42,7 +42,7 @@ type Site struct {
 	// user may read it.
 	API []netip.AddrPort
 	// Granted are the ServiceAccounts, as NAMESPACE:NAME, whose docker.sock shows all projects. Neighbours are the pod
-	// templates of other projects, each with its namespace; they are read only for a project with Traefik's labels.
+	// templates of other projects, each with its namespace; they are read only for a project with Traefik or its labels.
 	// Both are known only if the user may list them.
 	Granted    []string
 	Neighbours []v1.PodTemplateSpec

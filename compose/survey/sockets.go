@@ -56,8 +56,12 @@ func (s *Survey) readNeighbours(ctx context.Context, api kubernetes.Interface) e
 	return nil
 }
 
-func hasTraefikLabels(project *types.Project) bool {
+// usesTraefik tells whether a project has its labels, or may have its image.
+func usesTraefik(project *types.Project) bool {
 	for _, service := range project.AllServices() {
+		if strings.Contains(service.Image, "traefik") {
+			return true
+		}
 		for label := range service.Labels {
 			if strings.HasPrefix(strings.ToLower(label), "traefik.") {
 				return true

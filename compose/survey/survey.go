@@ -119,7 +119,7 @@ func take(ctx context.Context, project *types.Project, o Options, api kubernetes
 	all.Go(func() error { return s.readPodSecurity(asking) })
 	all.Go(func() error { return s.readNodes(asking) })
 	all.Go(func() error { return s.readGrants(asking, api) })
-	if hasTraefikLabels(project) {
+	if usesTraefik(project) {
 		all.Go(func() error { return s.readNeighbours(asking, api) })
 	}
 	if slices.ContainsFunc(project.NetworkNames(), func(name string) bool { return project.Networks[name].Internal }) {

@@ -77,3 +77,45 @@ networks: {n: {external: true, name: %s}}`
 		}
 	}
 }
+
+func TestAProgramThatControlsDockerIsTold(t *testing.T) {
+	const socket = `volumes: ["/var/run/docker.sock:/var/run/docker.sock"]`
+	for service, instead := range map[string]string{
+		"image: portainer/portainer-ce:2.21, " + socket:                                "rookery console",
+		"image: 'nas:5000/portainer/agent', " + socket:                                 "rookery console",
+		"image: containrrr/watchtower, environment: {DOCKER_HOST: 'tcp://proxy:2375'}": "image-updates",
+		"image: mcuadros/ofelia, " + socket:                                            "CronJob",
+		"image: portainer/portainer-ce, command: '-H tcp://192.0.2.7:2375'":            "",
+		"image: grafana/agent, " + socket:                                              "",
+	} {
+		o := translated(t, "services: {s: {"+service+"}}")
+		if (len(o.Ineffective) > 0) != (instead != "") {
+			t.Errorf("%s: ineffective are %v", service, o.Ineffective)
+		} else if instead != "" {
+			o.wantFinding(compose.Warning, "services.s.image", instead)
+		}
+	}
+}
+
+func TestTraefikBehindTheSocketProxyOfAnotherProject(t *testing.T) {
+	const edge = `services: {traefik: {image: traefik, command: ["--providers.docker.endpoint=tcp://proxy:2375"], ports: ["80:80"],
+  networks: [socket], labels: {traefik.http.routers.a.rule: 'Host("a.example")'}}}
+networks: {socket: {external: true}}`
+	const web = `services: {web: {image: x, expose: [80], networks: [front], labels: {traefik.http.routers.a.rule: 'Host("a.example")'}}}
+networks: {front: {external: true}}`
+	site, proxy, traefik := threePeers(), v1.PodTemplateSpec{}, v1.PodTemplateSpec{}
+	socket, front := network{name: "socket"}.label(), network{name: "front"}.label()
+	proxy.Namespace, proxy.Labels, proxy.Spec.ServiceAccountName = "px", map[string]string{socket: ""}, "docker-socket.p"
+	traefik.Namespace, traefik.Labels = "edge", map[string]string{socket: "", front: ""}
+	traefik.Spec.Containers = []v1.Container{{Image: "traefik:3"}}
+	site.Neighbours = []v1.PodTemplateSpec{proxy, traefik}
+	translatedAt(t, site, edge).wantFinding(compose.Warning, "services.traefik.image", "px:docker-socket.p`")
+	translatedAt(t, site, web).wantFinding(compose.Warning, "services.web.labels", "px:docker-socket.p`")
+	for _, site.Granted = range [][]string{nil, {"px:docker-socket.p"}} {
+		for _, file := range []string{edge, web} {
+			if all := objectsOf[*networkingv1.Ingress](translatedAt(t, site, file)); len(all) > 0 {
+				t.Errorf("granted %v: an Ingress takes Traefik's port: %v", site.Granted, all)
+			}
+		}
+	}
+}

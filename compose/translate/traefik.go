@@ -30,7 +30,7 @@ type traefik struct {
 // traefikRouters reads the traefik.* labels of all services, unless the user's own Traefik does that, from
 // docker.sock or a proxy of it.
 func (t *translation) traefikRouters() (all []*router) {
-	if i := slices.IndexFunc(t.services(), isTraefik); i >= 0 && slices.ContainsFunc(t.pods, (*pod).hasSocket) {
+	if i := slices.IndexFunc(t.services(), isTraefik); i >= 0 && t.reachesSocket(t.services()[i]) {
 		s := t.services()[i]
 		t.note(s.key("image"), "it serves this project's traefik.* labels, so they give no Ingresses. "+
 			"To have Rookery's Ingress serve all, on every peer, remove the service %s", s.Name)
@@ -66,11 +66,7 @@ func (t *traefik) withhold(r *router, key, format string, args ...any) {
 
 func isTraefik(s *service) bool { return isTraefikImage(s.Image) }
 
-func isTraefikImage(image string) bool {
-	name, _, _ := strings.Cut(image, "@")
-	name, _, _ = strings.Cut(path.Base(name), ":")
-	return name == "traefik"
-}
+func isTraefikImage(image string) bool { return path.Base(repository(image)) == "traefik" }
 
 // read sorts the labels of a service into sections.
 func (t *traefik) read(s *service) {

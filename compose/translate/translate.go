@@ -36,6 +36,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 	t.ingresses(mappings)
 	t.images()
 	t.sockets()
+	t.warnOfControllers()
 	t.initContainers()
 	t.placement()
 	t.findTies()

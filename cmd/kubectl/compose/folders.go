@@ -39,6 +39,10 @@ func (s *session) tellSurvival(ctx context.Context, plan *compose.Plan) {
 
 // survival counts witnesses among the peers. uncopied: a volume is not known to have a copy yet.
 func survival(plan *compose.Plan, peers int, uncopied bool) string {
+	if len(plan.Ineffective) > 0 {
+		return fmt.Sprintf("In project %s, %s will not work without control of Docker: see the warning above.",
+			plan.Project, strings.Join(plan.Ineffective, " and "))
+	}
 	ties := plan.Ties
 	if peers < 3 {
 		ties = slices.Concat([]string{"the cluster's size (it takes three peers, or two and a witness)"}, ties)

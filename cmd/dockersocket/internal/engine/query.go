@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -65,13 +66,16 @@ func isSet(r *http.Request, key string) bool {
 	return !slices.Contains([]string{"", "0", "no", "false", "none"}, strings.ToLower(r.FormValue(key)))
 }
 
-// timeOf reads seconds since 1970, with a fraction. It is zero if there are none.
+// timeOf reads seconds since 1970, with a fraction. It is zero if there are none, and for an earlier time, such as the
+// year 1 that Go's clients send for none.
 func timeOf(r *http.Request, key string) (time.Time, error) {
-	d, err := time.ParseDuration(cmp.Or(r.FormValue(key), "0") + "s")
-	if err != nil {
+	whole, fraction, _ := strings.Cut(cmp.Or(r.FormValue(key), "0"), ".")
+	seconds, err := strconv.ParseInt(whole, 10, 64)
+	rest, badFraction := time.ParseDuration("0." + fraction + "s")
+	if err != nil || badFraction != nil {
 		return time.Time{}, fail(http.StatusBadRequest, "%s must be a Unix time, not %q", key, r.FormValue(key))
-	} else if d == 0 {
+	} else if seconds < 0 || seconds == 0 && rest == 0 {
 		return time.Time{}, nil
 	}
-	return time.Unix(0, int64(d)).UTC(), nil
+	return time.Unix(seconds, int64(rest)).UTC(), nil
 }
