@@ -111,8 +111,12 @@ func (s System) CheckWatchdog() error {
 		return nil // the guard of the daemon before may have it
 	}
 	var dog watchdog
-	if err := errors.Join(dog.arm(s.Watchdog, int(Time/time.Second)), dog.disarm()); err != nil {
-		return fmt.Errorf("watchdog: %w; no other program may use it (see RuntimeWatchdogSec of systemd)", err)
+	if err := errors.Join(dog.arm(s.Watchdog, int(Time/time.Second)), dog.disarm()); errors.Is(err, unix.EBUSY) {
+		return fmt.Errorf("another program has the watchdog %s, as systemd does on Raspberry Pi OS: remove the setting; or "+
+			"write the lines [Manager] and RuntimeWatchdogSec=off to /etc/systemd/system.conf.d/90-watchdog.conf, and reboot",
+			s.Watchdog)
+	} else if err != nil {
+		return fmt.Errorf("watchdog: %w; name another device, or remove the setting", err)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func Install(m Machine, o Offer) ([]Step, error) {
 	var steps []Step
 	if !m.Podman {
 		needs := map[string]string{
-			"apt-get": "podman runc conmon catatonit nftables btrfs-progs iproute2", "dnf": "podman conmon catatonit nftables iproute",
+			"apt-get": "podman runc conmon catatonit nftables btrfs-progs iproute2", "dnf": "podman conmon nftables iproute",
 		}[m.Installer]
 		if needs == "" {
 			return nil, errors.New("it has no Podman, and neither apt-get nor dnf to install it: install Podman 4.3 or newer there, then try again")

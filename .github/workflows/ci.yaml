@@ -13,8 +13,12 @@ jobs:
     container:
       image: debian:12
       # The lab makes namespaces, cgroups and loop devices, and Podman's storage cannot lie on an overlay.
-      options: --privileged --init --cgroupns=host --volume /dev:/dev --volume /tmp --volume /var/tmp --volume /var/lib/containers
+      # The build alone nearly fills a runner's disk, so its SDKs are deleted.
+      options: >-
+        --privileged --init --cgroupns=host --volume /dev:/dev --volume /tmp --volume /var/tmp --volume /var/lib/containers
+        --volume /usr/local/lib/android:/unused/android --volume /usr/share/dotnet:/unused/dotnet
     steps:
+      - run: rm -rf /unused/*/*
       - run: apt-get update && apt-get install -y ca-certificates git make && git config --system safe.directory "$PWD"
       - uses: actions/checkout@v5
         with: {fetch-depth: 0, persist-credentials: false} # test/release builds an earlier commit
@@ -25,11 +29,14 @@ jobs:
     if: github.ref_type == 'tag'
     needs: test
     runs-on: ubuntu-24.04
-    container: debian:12 # the bytes depend on its zstd, gzip and tar
+    container:
+      image: debian:12 # the bytes depend on its zstd, gzip and tar
+      options: --volume /usr/local/lib/android:/unused/android --volume /usr/share/dotnet:/unused/dotnet
     environment: release
     permissions:
       contents: write
     steps:
+      - run: rm -rf /unused/*/*
       - run: apt-get update && apt-get install -y ca-certificates git make gh minisign && git config --system safe.directory "$PWD"
       - uses: actions/checkout@v5
         with: {fetch-depth: 0, persist-credentials: false}

@@ -16,7 +16,7 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: debian:12
-      # As in ci.yaml, and the runner's SDKs, whose disk space the labs need.
+      # As in ci.yaml.
       options: >-
         --privileged --init --cgroupns=host --volume /dev:/dev --volume /tmp --volume /var/tmp --volume /var/lib/containers
         --volume /usr/local/lib/android:/unused/android --volume /usr/share/dotnet:/unused/dotnet

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 
@@ -37,6 +38,16 @@ func runCompanion(args []string) {
 		os.Exit(1)
 	}
 	os.Exit(0)
+}
+
+// incompleteBuild says that this rookery lacks the programs that it should carry; nil: it has them. `make build` packs
+// all of them, so one stands for the rest.
+func incompleteBuild() error {
+	if guard.Carried() {
+		return nil
+	}
+	return errors.New("this rookery was made by a plain `go build`, and lacks the programs that it carries: kubectl, " +
+		"Compose, Helm, live folders and others do not work. Build it with `make build`, or install a package")
 }
 
 // companion is the command by which the daemon starts one. It names the running program, not its path: an update may

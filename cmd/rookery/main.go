@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	_ "time/tzdata" // CronJobs name time zones, and a small machine may have no list of them
+
+	"golang.org/x/term"
 )
 
 // version is stamped by the build.
@@ -22,6 +24,9 @@ var version = "unknown"
 
 func main() {
 	runCompanion(os.Args[1:])
+	if err := incompleteBuild(); err != nil && term.IsTerminal(int(os.Stderr.Fd())) { // programs read both streams
+		fmt.Fprintln(os.Stderr, "Warning:", err)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, filepath.Base(os.Args[0]), os.Args[1:])
 	interrupted := ctx.Err() != nil

@@ -32,6 +32,9 @@ func preflight(ctx context.Context, cfg config, engine runtime.Runtime) (all []c
 			all = append(all, check.Finding{What: what, Level: check.Fatal, Found: err.Error()})
 		}
 	}
+	if err := incompleteBuild(); err != nil {
+		all = append(all, check.Finding{What: "program", Level: check.Warn, Found: err.Error()})
+	}
 	if engine != nil {
 		if all = append(all, check.Root()); check.FirstFatal(all) != nil {
 			return all, address

@@ -33,5 +33,6 @@ overrides:
     depends: [podman, "runc | crun", conmon, catatonit, nftables, iproute2]
     recommends: [btrfs-progs, nfs-common, cifs-utils, restic]
   rpm:
-    depends: [podman, conmon, catatonit, nftables, iproute]
+    # No catatonit: podman has or requires it, and RHEL 9 has that package only in its repository CRB.
+    depends: [podman, conmon, nftables, iproute]
     recommends: [nfs-utils, cifs-utils, restic]

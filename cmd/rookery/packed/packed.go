@@ -38,7 +38,7 @@ func (p Program) Unpack() (path string, err error) {
 func (p Program) Bytes() ([]byte, error) {
 	packed, err := p.Files.ReadFile(p.Name + ".zst")
 	if err != nil {
-		return nil, fmt.Errorf("read embedded %s: %w", p.Name, err)
+		return nil, p.missing(err)
 	}
 	zr, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
 	if err != nil {
@@ -52,10 +52,14 @@ func (p Program) Bytes() ([]byte, error) {
 	return program, nil
 }
 
+func (p Program) missing(err error) error {
+	return fmt.Errorf("this rookery was built without its program %s (%w): build it with `make build`", p.Name, err)
+}
+
 func (p Program) open() (program *io.SectionReader, dir string, err error) {
 	file, err := p.Files.Open(p.Name + ".zst")
 	if err != nil {
-		return nil, "", fmt.Errorf("read embedded %s: %w", p.Name, err)
+		return nil, "", p.missing(err)
 	}
 	info, err := file.Stat()
 	if err != nil {
