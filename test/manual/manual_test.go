@@ -2,11 +2,13 @@ package manual
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,8 +20,12 @@ import (
 
 const checkout = "../.."
 
-// quick are the pages that run with -short: the tutorial, and pages on the shared cluster that take seconds.
-var quick = []string{"get-started", "ingress", "namespaces"}
+// mainPath are the pages that a reader follows on the tutorial's cluster, in the order of docs/README.md. Each finds
+// what those before it have left. The others of that list are about other machines, or destroy the cluster.
+var mainPath = []string{"get-started", "compose", "deploy", "ingress", "storage", "backup", "alerts"}
+
+// quick are the pages that run with -short. They need one lab.
+var quick = []string{"get-started", "deploy", "ingress"}
 
 // withData are the pages that expect to find data again.
 var withData = []string{"backup", "compose", "folders", "recover", "restore", "restore-points", "snapshots", "storage"}
@@ -29,27 +35,42 @@ var sharedFlags = []string{"--lan-zone", "home.arpa", "--rebalance-after", "off"
 
 // TestManual runs the commands of each user's page. A subtest is named as its file: -run TestManual/backup.
 //
-// As many labs run at a time as -parallel says. One of them is the shared one first: with t.Parallel, pages that wait
-// for it would keep others from starting.
+// As many labs run at a time as -parallel says. The main path and the shared cluster come first: with t.Parallel, pages
+// that wait for those would keep others from starting.
 func TestManual(t *testing.T) {
-	shared, own := runnablePages(t)
-	queue := make(chan runnable, len(own))
+	main, shared, own := runnablePages(t)
+	queue := make(chan func(), 2+len(own))
+	queue <- func() { runMainPath(t, main) }
+	queue <- func() { runOnSharedLab(t, shared) }
 	for _, page := range own {
-		queue <- page
+		queue <- func() { page.run(t, func(t *testing.T) *shell { return shellIn(t, ownLab(t, page.Page)) }) }
 	}
 	close(queue)
 	var workers sync.WaitGroup
-	for worker := range flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int) {
+	for range flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int) {
 		workers.Go(func() {
-			if worker == 0 {
-				runOnSharedLab(t, shared)
-			}
-			for page := range queue {
-				page.run(t, func(t *testing.T) *lab.Lab { return ownLab(t, page.Page) })
+			for job := range queue {
+				job()
 			}
 		})
 	}
 	workers.Wait()
+}
+
+func TestTheMainPathIsInTheOrderOfTheIndex(t *testing.T) {
+	index, err := os.ReadFile(filepath.Join(checkout, "docs/README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var listed []string
+	for _, m := range regexp.MustCompile(`(?m)^\d+\. .*?([\w-]+)\.md\)`).FindAllStringSubmatch(string(index), -1) {
+		if !slices.Contains([]string{"install", "machines", "restore"}, m[1]) {
+			listed = append(listed, m[1])
+		}
+	}
+	if !slices.Equal(listed, mainPath) {
+		t.Errorf("the index has %q, and the test follows %q", listed, mainPath)
+	}
 }
 
 // runnable is a page that has commands, or that breaks the conventions.
@@ -59,7 +80,17 @@ type runnable struct {
 	err  error
 }
 
-func runnablePages(t *testing.T) (shared, own []runnable) {
+func (r runnable) name() string { return strings.TrimSuffix(path.Base(r.file), ".md") }
+
+// step is the page's place in the main path; -1: it is not in it.
+func (r runnable) step() int {
+	if strings.HasPrefix(r.file, "docs/reference/") { // some have the names of guides
+		return -1
+	}
+	return slices.Index(mainPath, r.name())
+}
+
+func runnablePages(t *testing.T) (main, shared, own []runnable) {
 	files, err := Files(os.DirFS(checkout))
 	if err != nil {
 		t.Fatal(err)
@@ -71,18 +102,21 @@ func runnablePages(t *testing.T) (shared, own []runnable) {
 		}
 		switch page, err := Parse(markdown); {
 		case err == nil && !slices.ContainsFunc(page.Steps, func(s Step) bool { return s.File == "" }):
+		case runnable{file: file}.step() >= 0:
+			main = append(main, runnable{page, file, err})
 		case page.Cluster == Shared:
 			shared = append(shared, runnable{page, file, err})
 		default:
 			own = append(own, runnable{page, file, err})
 		}
 	}
-	return shared, own
+	slices.SortFunc(main, func(a, b runnable) int { return a.step() - b.step() })
+	return main, shared, own
 }
 
-// run is the page's subtest. It asks for a lab only if it is neither filtered out nor skipped.
-func (r runnable) run(t *testing.T, labFor func(*testing.T) *lab.Lab) (passed bool) {
-	name := strings.TrimSuffix(path.Base(r.file), ".md")
+// run is the page's subtest. It asks for a shell only if it is neither filtered out nor skipped.
+func (r runnable) run(t *testing.T, shellFor func(*testing.T) *shell) (passed bool) {
+	name := r.name()
 	return t.Run(name, func(t *testing.T) {
 		if r.err != nil {
 			t.Fatalf("%s: %v", r.file, r.err)
@@ -90,11 +124,11 @@ func (r runnable) run(t *testing.T, labFor func(*testing.T) *lab.Lab) (passed bo
 		if !slices.Contains(quick, name) {
 			labtest.Soak(t)
 		}
-		l := labFor(t)
+		sh := shellFor(t)
 		if slices.Contains(withData, name) {
 			defer labtest.NoRetry(t)
 		}
-		runPage(t, l, r.file, r.Page)
+		runPage(t, sh, r.file, r.Page)
 	})
 }
 
@@ -127,6 +161,47 @@ func ownLab(t *testing.T, page Page) *lab.Lab {
 	return l
 }
 
+// runMainPath runs pages in turn on one cluster and in one directory, and removes nothing in between. The tutorial
+// makes that cluster, unless it is filtered out.
+func runMainPath(t *testing.T, pages []runnable) {
+	finish, failed := func(bool) {}, false
+	defer func() { finish(failed) }()
+	var sh *shell
+	for _, page := range pages {
+		passed := page.run(t, func(sub *testing.T) *shell {
+			if failed {
+				sub.Skip("an earlier page has failed")
+			}
+			if sh != nil {
+				return sh
+			}
+			l, done, err := labtest.Open(t.Context(), "main-path", options(nil, nil))
+			if err == nil {
+				finish, err = done, keepPodsInPlace(l)
+			}
+			if err == nil && page.Cluster != None {
+				err = form(t.Context(), l)
+			}
+			if err != nil {
+				sub.Fatal("start the cluster of the main path:", err)
+			}
+			sh = shellIn(sub, l)
+			return sh
+		})
+		failed = failed || !passed
+	}
+}
+
+// keepPodsInPlace turns rebalancing off, also for daemons that a page starts: the pages name the peers of their pods.
+func keepPodsInPlace(l *lab.Lab) (err error) {
+	for _, h := range l.Peers() {
+		file := filepath.Join(l.HostDir(h.Name), "rookery.yaml")
+		config, unread := os.ReadFile(file)
+		err = errors.Join(err, unread, os.WriteFile(file, append(config, "\nrebalance-after: \"off\"\n"...), 0o600))
+	}
+	return err
+}
+
 // runOnSharedLab runs pages in turn on one cluster, which is made for the first that needs it.
 func runOnSharedLab(t *testing.T, pages []runnable) {
 	finish, failed := func(bool) {}, false
@@ -138,13 +213,13 @@ func runOnSharedLab(t *testing.T, pages []runnable) {
 		return l, form(t.Context(), l)
 	})
 	for _, page := range pages {
-		passed := page.run(t, func(t *testing.T) *lab.Lab {
+		passed := page.run(t, func(t *testing.T) *shell {
 			l, err := open()
 			if err != nil {
 				t.Fatal("start the shared cluster:", err)
 			}
 			t.Cleanup(func() { deleteNamespaces(t, l) })
-			return l
+			return shellIn(t, l)
 		})
 		failed = failed || !passed
 	}

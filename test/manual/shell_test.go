@@ -17,7 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
-// shell runs the steps of one page. Each command has a bash of its own, since its host may have crashed in between.
+// shell runs the steps of one page, or of the main path. Each command has a bash of its own, since its host may have crashed in between.
 type shell struct {
 	lab *lab.Lab
 	dir string // has work/, where commands run, and what stands in for the machines' directories
@@ -26,11 +26,15 @@ type shell struct {
 	variables map[string][]string
 }
 
-func runPage(t *testing.T, l *lab.Lab, file string, page Page) {
+func shellIn(t *testing.T, l *lab.Lab) *shell {
 	sh, err := newShell(l)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return sh
+}
+
+func runPage(t *testing.T, sh *shell, file string, page Page) {
 	for _, step := range page.Steps {
 		if step.File != "" {
 			if err := sh.write(step); err != nil {
