@@ -1,14 +1,18 @@
 package compose
 
-import v1 "k8s.io/api/core/v1"
+import (
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+)
 
 // The label and the annotations of a project's claims.
 const (
 	// ClaimLabel says what a claim stands for: one of the kinds below.
-	ClaimLabel = "compose.rookery.io/claim"
+	ClaimLabel = alias.KindLabel
 	// SourceAnnotation has what the files call it: the name that Docker gives a named volume, SERVICE:PATH of an
 	// anonymous one, or the path of a directory or file, relative to the project's directory.
-	SourceAnnotation = "compose.rookery.io/source"
+	SourceAnnotation = alias.SourceAnnotation
 	// FilledAnnotation has the fingerprint that the source had when the claim was filled from it.
 	FilledAnnotation = "compose.rookery.io/filled"
 	// DirectoryAnnotation identifies the project's directory from which the claim was filled, also after a rename.
@@ -19,11 +23,11 @@ const (
 
 // The values of [ClaimLabel].
 const (
-	NamedClaim     = "named"
-	AnonymousClaim = "anonymous" // also for a VOLUME of the image
-	DirectoryClaim = "directory" // for a bind mount such as ./data
-	FileClaim      = "file"      // for a bind mount such as ./app.db
-	CopyClaim      = "copy"      // for one version of a directory that is only read; it has nothing of a service's
+	NamedClaim     = alias.Named
+	AnonymousClaim = alias.Anonymous // also for a VOLUME of the image
+	DirectoryClaim = alias.Directory // for a bind mount such as ./data
+	FileClaim      = alias.File      // for a bind mount such as ./app.db
+	CopyClaim      = alias.Copy      // for one version of a directory that is only read; it has nothing of a service's
 )
 
 // AnonymousPrefix begins the name of each volume of a pod that is an anonymous volume of one of its own containers.

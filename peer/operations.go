@@ -30,7 +30,8 @@ func newOperations(ctx context.Context, p *Peer) operations {
 		Self: self, Caller: caller.New(p.api), Volumes: p.volumes.Admin(), Files: p.volumes, Site: p.backupSite,
 		Take: p.taker.Take, ClusterID: p.taker.ClusterID, SecretsKeys: p.keys.Keys, Log: o.Log,
 		Operations: o.Store, API: api, Stores: p.volumes.Copier, Alive: o.alive, Leader: p.store.Leader,
-		Scrub: p.volumes.Copier.Scrub, Damaged: func() (map[string]string, error) { return schedule.Damaged(p.store) },
+		Scrub: p.volumes.Copier.Scrub, Aliases: p.volumes.Survey.Aliases,
+		Damaged: func() (map[string]string, error) { return schedule.Damaged(p.store) },
 	})
 	o.Kinds = o.routes.Kinds()
 	return o

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rundigitalplatform/rookery/backup"
@@ -175,6 +176,16 @@ func (c *Contents) judgeVolumes(broken map[string]error) {
 	}
 	slices.Sort(c.Unsaved)
 	c.OnShares = c.volumes.onShares()
+}
+
+// Claims are those of [Options.Namespace].
+func (c *Contents) Claims() (all []metav1.Object) {
+	for _, obj := range c.objects {
+		if kindOf(obj) == kindClaim {
+			all = append(all, obj)
+		}
+	}
+	return all
 }
 
 // saved is the volume of that name that was to be in the backup; nil: none was.

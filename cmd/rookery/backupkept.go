@@ -31,7 +31,7 @@ func describeNewerKept(kept admin.KeptData, r restore.Request) (text string) {
 			until = "for " + ago(k.Left) + " more"
 		}
 		text += fmt.Sprintf("POSSIBLY NEWER DATA of claim %s is kept, %s (%s %s ago). "+
-			"To get that instead of the backup's files:\n  rookery volumes restore %s\n", k.Claim, until, k.Reason, ago(time.Since(k.Since)), k.ID)
+			"To get that instead of the backup's files:\n  rookery volumes restore %s\n", keptOwner(k), until, k.Reason, ago(time.Since(k.Since)), k.ID)
 	}
 	if text != "" && r.Claim == "" {
 		text += "Then run this command again for the other objects.\n"

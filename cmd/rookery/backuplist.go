@@ -173,6 +173,7 @@ func describeVolumes(all []backup.Volume, out io.Writer) error {
 	}
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "\nCLAIM\tVOLUME\tFILES")
+	rows := withAliases(w)
 	for _, v := range all {
 		files := units.BytesSize(float64(v.Bytes))
 		if v.Snapshot != "" {
@@ -184,7 +185,7 @@ func describeVolumes(all []backup.Volume, out io.Writer) error {
 		if v.Lacks != "" {
 			files = "missing: " + strings.ReplaceAll(v.Lacks, "\n", "; ")
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\n", v.Claim, v.Name, files)
+		fmt.Fprintf(rows, "%s\t%s\t%s\n", v.Claim, v.Name, files)
 	}
 	return w.Flush()
 }

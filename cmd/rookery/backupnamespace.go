@@ -25,25 +25,13 @@ import (
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/ingress"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 )
 
 // partRequest is what the flags ask to restore into a running cluster.
 func (o *restoreOptions) partRequest() (restore.Request, error) {
-	r := restore.Request{Namespace: o.namespace, Claim: o.claim, As: o.as, Peer: o.peer,
+	r := restore.Request{Namespace: cmp.Or(o.namespace, metav1.NamespaceDefault), As: o.as, Peer: o.peer,
 		EmptyVolumes: o.emptyVolumes, WithoutSecrets: o.withoutSecrets}
-	if namespace, name, ok := strings.Cut(o.claim, "/"); ok {
-		if namespace == "" || name == "" {
-			return r, fmt.Errorf("%q is not a claim: write NAMESPACE/NAME", o.claim)
-		}
-		if o.namespace != "" && namesKind(namespace, "claim") {
-			namespace = o.namespace
-		}
-		if o.namespace != "" && o.namespace != namespace {
-			return r, fmt.Errorf("claim %s is not in namespace %s: leave out --namespace", o.claim, o.namespace)
-		}
-		r.Namespace, r.Claim = namespace, name
-	}
-	r.Namespace = cmp.Or(r.Namespace, metav1.NamespaceDefault)
 	if wrong := validation.IsDNS1123Subdomain(r.As); r.As != "" && len(wrong) > 0 {
 		return r, fmt.Errorf("--as %s is no name of a claim: "+
 			"use lower case letters, digits and dashes; the namespace stays", r.As)
@@ -69,10 +57,11 @@ func restorePart(c *cobra.Command, o *restoreOptions, file restore.File, progres
 	if err != nil {
 		return err
 	}
-	contents, err := o.readPart(c, file, request.Namespace)
+	contents, err := o.readRequested(c, file, &request)
 	if err != nil {
 		return err
 	}
+	out = withAliases(out)
 	describeRead(contents.Backup, out)
 	plan, err := cluster.Plan(ctx, contents, request)
 	if err != nil {
@@ -92,6 +81,36 @@ func restorePart(c *cobra.Command, o *restoreOptions, file restore.File, progres
 		return err
 	}
 	return o.applyPart(ctx, cluster, plan, request, o.filler(client, file, progress.around(out)))
+}
+
+// readRequested is readPart for a request. It resolves --claim among the claims of the backup, which the cluster may lack.
+func (o *restoreOptions) readRequested(c *cobra.Command, file restore.File, r *restore.Request) (*restore.Contents, error) {
+	var failed error
+	read := map[string]*restore.Contents{}
+	list := func(_ context.Context, namespace string) (all []alias.Claim, _ error) {
+		if read[namespace] == nil && failed == nil {
+			read[namespace], failed = o.readPart(c, file, namespace)
+		}
+		if failed != nil {
+			return nil, failed
+		}
+		for _, claim := range read[namespace].Claims() {
+			all = append(all, alias.Of(claim))
+		}
+		return all, nil
+	}
+	if o.claim != "" {
+		var err error
+		if r.Namespace, r.Claim, err = (resolver{c, list}).whole(o.claim); failed != nil {
+			return nil, failed
+		} else if errors.As(err, new(unknownClaim)) {
+			return nil, fmt.Errorf("in the backup, %w", err)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	_, err := list(c.Context(), r.Namespace)
+	return read[r.Namespace], err
 }
 
 // readPart reads the backup with the objects of a namespace, with the keys of Secrets of the user and of this peer.

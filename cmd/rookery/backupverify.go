@@ -88,6 +88,7 @@ func describeProof(c *restore.Contents, out io.Writer) {
 		fmt.Fprintf(out, "Verified: the identity and the state of cluster %s can be restored (objects: %d, Secrets decrypted: %d).\n",
 			c.Cluster, c.Objects, c.Secrets)
 	}
+	out = withAliases(out)
 	for _, v := range c.Volumes {
 		if v.Transient {
 			fmt.Fprintf(out, "Not in the backup: the files of claim %s: %s.\n", v.Claim, v.Lacks)

@@ -152,10 +152,7 @@ func (o *packOptions) offer(c *cobra.Command) error {
 // needsRendering tells whether kubectl would not apply a file or directory as it is meant.
 func needsRendering(path string) bool {
 	files, err := bundle.ManifestFiles([]string{path})
-	special := []string{
-		"kustomization.yaml", "kustomization.yml", "Chart.yaml",
-		"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml",
-	}
+	special := append(composeFiles(), "kustomization.yaml", "kustomization.yml", "Chart.yaml")
 	return err == nil && (len(files) == 0 ||
 		slices.ContainsFunc(files, func(file string) bool { return slices.Contains(special, filepath.Base(file)) }))
 }

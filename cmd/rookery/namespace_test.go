@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
@@ -38,7 +41,12 @@ func TestNamespacedArgument(t *testing.T) {
 }
 
 func TestFolderAt(t *testing.T) {
+	dir := t.TempDir()
+	if err := errors.Join(os.Mkdir(dir+"/data", 0o700), os.Symlink("data", dir+"/link"), os.Symlink("/", dir+"/data/out")); err != nil {
+		t.Fatal(err)
+	}
 	all := []folder.Entry{
+		{Namespace: "linked", Path: dir + "/data"},
 		{Namespace: "old", Path: "/app/data"}, {Namespace: "new", Path: "/app/data", State: folder.Attached},
 		{Namespace: "old", Path: "/app/db"}, {Namespace: "new", Path: "/app/db"},
 	}
@@ -46,11 +54,43 @@ func TestFolderAt(t *testing.T) {
 		{"", "/app/data", "new <nil>"},
 		{"old", "/app/data", "old <nil>"},
 		{"", "/app/db", "choose one with -n"},
-		{"", "/app/data/photo", "name /app/data"},
-		{"", "/srv", "is not a live folder"},
+		{"", "/app/data/a/photo", "new a/photo<nil>"},
+		{"", dir + "/link/out/a", "linked out/a<nil>"},
+		{"", "/app", "in no live folder"},
 	} {
-		if e, err := folderAt(all, tt.path, tt.flag); !strings.Contains(fmt.Sprint(e.Namespace, " ", err), tt.want) {
+		if e, sub, err := folderAt(all, tt.path, tt.flag); !strings.Contains(fmt.Sprint(e.Namespace, " ", sub, err), tt.want) {
 			t.Errorf("-n %q %s: %v, %v; want %s", tt.flag, tt.path, e, err, tt.want)
+		}
+	}
+}
+
+func TestResolver(t *testing.T) {
+	serveVolumes(t) // for the context's namespace
+	all := map[string][]alias.Claim{
+		"shop": {{Namespace: "shop", Name: "db"}},
+		"my-wiki": {
+			{Namespace: "my-wiki", Name: "data-a324e8560d", Source: "./data", Folder: "/srv/wiki/data", Services: []string{"app"}},
+			{Namespace: "my-wiki", Name: "db", Source: "my_wiki_db", Services: []string{"app", "mysql"}},
+		},
+	}
+	list := func(_ context.Context, namespace string) ([]alias.Claim, error) { return all[namespace], nil }
+	for _, tt := range []struct{ flag, arg, want string }{
+		{"", "db", "shop/db  <nil>"},
+		{"shop", "db/a/b", "shop/db a/b <nil>"},
+		{"", "my_wiki_db", "my-wiki/db  <nil>"},
+		{"", "my_wiki/mysql", "my-wiki/db  <nil>"},
+		{"", "my-wiki/./data/", "my-wiki/data-a324e8560d  <nil>"},
+		{"my-wiki", "./data/notes.txt", "my-wiki/data-a324e8560d notes.txt <nil>"},
+		{"my-wiki", "/srv/wiki/data", "my-wiki/data-a324e8560d  <nil>"},
+		{"my-wiki", "pvc/db", "my-wiki/db  <nil>"},
+		{"", "/srv/wiki/data", "run this in the project's directory"}, // any tenant can state that path
+		{"", "my-wiki/app", "Name one of them:\n  my-wiki/./data (app)\n  my-wiki/db (app, mysql)"},
+		{"", "my-wiki/./dta", "It has:\n  my-wiki/./data (app)"},
+	} {
+		c := &cobra.Command{}
+		c.Flags().String("namespace", tt.flag, "")
+		if m, err := (resolver{c, list}).resolve(tt.arg); !strings.Contains(fmt.Sprintln(m.Key(), m.Path, err), tt.want) {
+			t.Errorf("-n %q %s: %+v, %v; want %s", tt.flag, tt.arg, m, err, tt.want)
 		}
 	}
 }

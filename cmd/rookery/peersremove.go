@@ -27,7 +27,7 @@ would be left behind, it asks first when it is run at a terminal.`,
 			if err != nil {
 				return err
 			}
-			r := peerRemoval{client: client, name: peerArgument(args[0]), out: c.OutOrStdout(), errOut: c.ErrOrStderr()}
+			r := peerRemoval{client: client, name: peerArgument(args[0]), out: withAliases(c.OutOrStdout()), errOut: c.ErrOrStderr()}
 			if in := c.InOrStdin(); !yes && cli.IsTerminal(in) {
 				r.answers = interruptible(c.Context(), in)
 			}

@@ -67,7 +67,7 @@ func printPools(out io.Writer, all []inventory.Pool) error {
 		}
 	}
 	if notes != "" {
-		fmt.Fprintln(w, notes)
+		fmt.Fprintln(w, aliased(notes))
 	}
 	return w.Flush()
 }

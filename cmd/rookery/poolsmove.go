@@ -37,7 +37,7 @@ func followMoves(c *cobra.Command, client *admin.Client,
 					stuck = errors.Join(stuck, errors.New(text))
 				} else if moving = true; !told[text] {
 					told[text] = true
-					fmt.Fprintln(c.OutOrStdout(), text)
+					fmt.Fprintln(c.OutOrStdout(), aliased(text))
 				}
 			}
 		}
@@ -116,7 +116,7 @@ func awaitPool(c *cobra.Command, client volumeClient, namespace, claim, pool str
 		}
 		return fmt.Errorf("interrupted: the move was cancelled, and the volume stays in pool %s", waitsIn)
 	} else if err == nil {
-		_, err = fmt.Fprintf(c.OutOrStdout(), "The volume of claim %s is in pool %s.\n", claim, pool)
+		_, err = fmt.Fprintf(c.OutOrStdout(), "The volume of claim %s is in pool %s.\n", aliased(claim), pool)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -21,7 +23,8 @@ func volumesCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 		Long: `Lists persistent volumes with the peer that has their files, and those that have copies. The age of a
 copy is what would be lost if that peer died now. A copy that is outdated is not promoted by itself.
-Data of deleted claims, and data that a volume went on without, is listed below them.`,
+Data of deleted claims, and data that a volume went on without, is listed below them.
+` + claimNames,
 		Example: `  rookery volumes
   rookery volumes list -n shop -o json
   rookery volumes move shop/data pi3`}
@@ -35,7 +38,7 @@ Data of deleted claims, and data that a volume went on without, is listed below 
 		return output.Print(c.OutOrStdout(), all, func() error {
 			if len(all) == 0 && namespaces.Only() != "" {
 				fmt.Fprintf(c.OutOrStdout(), "There are no volumes in namespace %s.\n", namespaces.Only())
-			} else if err := printVolumes(c.OutOrStdout(), all, time.Now()); err != nil {
+			} else if err := printVolumes(c.OutOrStdout(), all, servicesOf(c, namespaces, all), time.Now()); err != nil {
 				return err
 			}
 			return printKeptBelow(c, client, namespaces)
@@ -69,7 +72,28 @@ func printKeptBelow(c *cobra.Command, client *admin.Client, namespaces *cli.Name
 	return printKept(c.OutOrStdout(), items)
 }
 
-func printVolumes(out io.Writer, all []admin.Volume, now time.Time) error {
+// servicesOf has the Compose services that mount each claim. The list is right without them too.
+func servicesOf(c *cobra.Command, namespaces *cli.Namespaces, all []admin.Volume) map[string]string {
+	services := map[string]string{}
+	if !slices.ContainsFunc(all, func(v admin.Volume) bool { return v.Alias != "" }) {
+		return services
+	}
+	if claims, err := liveClaims(c.Context(), namespaces.Only()); err == nil {
+		for _, claim := range claims {
+			if len(claim.Services) > 0 {
+				services[claim.Key()] = " (" + cli.Printable(strings.Join(claim.Services, ", ")) + ")"
+			}
+		}
+	}
+	return services
+}
+
+// shownClaim is a claim in a list: its alias, if the peer has sent one.
+func shownClaim(claim, itsAlias string) string {
+	return orDash(cli.Printable(alias.Quote(cmp.Or(itsAlias, claim))))
+}
+
+func printVolumes(out io.Writer, all []admin.Volume, services map[string]string, now time.Time) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(out, "There are no volumes. A PersistentVolumeClaim makes one with the first pod that uses it.")
 		return err
@@ -100,12 +124,12 @@ func printVolumes(out io.Writer, all []admin.Volume, now time.Time) error {
 		if v.Pool != "" {
 			peer += " (pool " + cli.Printable(v.Pool) + ")"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", orDash(v.Claim), v.Name, v.Kind,
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", shownClaim(v.Claim, v.Alias)+services[v.Claim], v.Name, v.Kind,
 			volumeSize(v), peer, orDash(strings.Join(copies, ", ")))
 	}
 	for _, v := range all {
 		if v.Waits != "" {
-			fmt.Fprintf(w, "\n%s %s\n", orDash(v.Claim), v.Waits)
+			fmt.Fprintf(w, "\n%s %s\n", shownClaim(v.Claim, v.Alias), v.Waits)
 		}
 	}
 	return w.Flush()

@@ -20,7 +20,7 @@ func TestPrintVolumes(t *testing.T) {
 		{Name: "pvc-3", Kind: "replicated", Bytes: 1 << 30, Peer: "h2", Copies: []admin.VolumeCopy{{Peer: "h4", At: &before, Away: true}}},
 		{Name: "pvc-4", Kind: "replicated", Bytes: 1 << 30, Peer: "h1", Copies: []admin.VolumeCopy{{Peer: "h2", At: &before}, {Peer: "h3"}},
 			Transfers: []inventory.Transfer{{Peer: "h2", Sent: 1}, {Peer: "h3", Sent: 1 << 20, Total: 5 << 20}}},
-	}, now)
+	}, nil, now)
 	want := `CLAIM     VOLUME   KIND         SIZE    PEER   COPIES
 shop/db   pvc-1    replicated   5Gi     h1     h2: 7s old, h3: not yet
 -         pvc-2    local        100Mi   h2     -

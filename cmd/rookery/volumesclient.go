@@ -64,15 +64,6 @@ func claimNamespaceFlag(c *cobra.Command) {
 	c.Flags().StringP("namespace", "n", "", "the claim's namespace (default: the context's)")
 }
 
-// claimArgument is [namespacedArgument] for a claim, which may also be named by the path of its live folder.
-func claimArgument(c *cobra.Command, arg string) (namespace, name string, err error) {
-	if isPath(arg) {
-		f, err := folderArgument(c, arg)
-		return f.Namespace, f.Claim, err
-	}
-	return namespacedArgument(c, "claim", arg)
-}
-
 // untilHangup ends ctx when the terminal is gone, so that a file that is half written is deleted. Under nohup it
 // does not.
 func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -100,7 +91,7 @@ func warnOfBorrowed(c *cobra.Command, namespace string) {
 	slices.Sort(refs)
 	for _, ref := range slices.Compact(refs) {
 		if owner, name := claimref.Split(ref, namespace); owner != namespace {
-			fmt.Fprintf(c.ErrOrStderr(), "Warning: this leaves out the shared folder in claim %s: use -n %s for that.\n",
+			fmt.Fprintf(withAliases(c.ErrOrStderr()), "Warning: this leaves out the shared folder in claim %s: use -n %s for that.\n",
 				cli.Printable(name), cli.Printable(owner))
 		}
 	}

@@ -20,7 +20,7 @@ a plain tar file to the standard output. A file that exists is replaced only wit
 
 Pods may go on writing. The archive of a replicated volume has its files as they were at one
 moment; a local one is read file by file, so scale a database on it to 0 first.
-` + buckets,
+` + claimNames + "\n" + buckets,
 		Example: `  rookery volumes export shop/data /mnt/usb
   rookery volumes export data 's3://backups/shop?endpoint=https://nas:9000' -n shop
   rookery volumes export data - -n shop | tar t`}
@@ -40,7 +40,7 @@ moment; a local one is read file by file, so scale a database on it to 0 first.
 			return err
 		}
 		progress := &meter{errOut: c.ErrOrStderr()}
-		export.Files = progress.watch(namespace+"/"+claim, usedBy(ctx, client.Client, export.Volume), export.Files)
+		export.Files = progress.watch(aliased(namespace+"/"+claim), usedBy(ctx, client.Client, export.Volume), export.Files)
 		defer export.Files.Close()
 		if args[1] == "-" {
 			_, err := io.Copy(c.OutOrStdout(), export.Files)
@@ -50,7 +50,7 @@ moment; a local one is read file by file, so scale a database on it to 0 first.
 		if progress.end(); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(c.OutOrStdout(), "The files of claim %s are in %s, as %s.\n", claim, address, name)
+		_, err = fmt.Fprintf(c.OutOrStdout(), "The files of claim %s are in %s, as %s.\n", aliased(claim), address, name)
 		return err
 	}
 	claimNamespaceFlag(c)

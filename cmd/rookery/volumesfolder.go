@@ -1,12 +1,9 @@
 package main
 
 import (
-	"cmp"
-	"context"
+	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	v1 "k8s.io/api/core/v1"
@@ -19,66 +16,15 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// isPath tells an argument that cannot be a claim's name, such as ./data, or data/ as a shell completes it.
-func isPath(arg string) bool {
-	return strings.HasPrefix(arg, ".") || strings.HasPrefix(arg, "/") || strings.HasSuffix(arg, "/")
-}
-
-// folderArgument finds the live folder at a path. It asks this machine's daemon, because a tenant can have a claim name
-// any path.
-func folderArgument(c *cobra.Command, arg string) (none folder.Entry, _ error) {
-	path, err := filepath.Abs(arg)
-	if err != nil {
-		return none, err
-	}
-	if resolved, err := filepath.EvalSymlinks(path); err == nil {
-		path = resolved
-	} else if parent, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil { // it is deleted, or its volume away
-		path = filepath.Join(parent, filepath.Base(path))
-	}
-	all, err := folder.Machine(dataDir()).List(cmp.Or(c.Context(), context.Background()))
-	if err != nil {
-		return none, fmt.Errorf("%q is not a claim, and a folder's path works only for root on its running peer: "+
-			"write NAMESPACE/NAME, as `rookery volumes` lists it (%w)", arg, err)
-	}
-	return folderAt(all, path, c.Flag("namespace").Value.String())
-}
-
-// folderAt chooses among the folders of a namespace, or of all. One that is attached comes before those of a project's
-// former names.
-func folderAt(all []folder.Entry, path, namespace string) (none folder.Entry, _ error) {
-	var found []folder.Entry
-	var near []string
-	for _, e := range all {
-		switch {
-		case namespace != "" && e.Namespace != namespace:
-		case e.Path == path:
-			found = append(found, e)
-		case folder.Overlap(e.Path, path):
-			near = append(near, cli.Printable(e.Path))
-		}
-	}
-	if attached := slices.DeleteFunc(slices.Clone(found), func(e folder.Entry) bool { return e.State != folder.Attached }); len(attached) > 0 {
-		found = attached
-	}
-	switch {
-	case len(found) == 1:
-		return found[0], nil
-	case len(found) > 1:
-		return none, fmt.Errorf("the projects %s and %s both have a volume for %s: choose one with -n", found[0].Namespace, found[1].Namespace, path)
-	case len(near) > 0:
-		return none, fmt.Errorf("%s is not a volume of its own: name %s", path, strings.Join(near, " or "))
-	}
-	return none, fmt.Errorf("%s is not a live folder of %s: `rookery volumes` lists the claims", path, cmp.Or(namespace, "this machine"))
-}
-
 // moveToFolder brings the volume of a live folder to the disk that the folder is on.
-func moveToFolder(c *cobra.Command, arg string, wait bool) error {
+func moveToFolder(c *cobra.Command, namespace, name string, wait bool) error {
 	ctx := c.Context()
-	f, err := folderArgument(c, arg)
-	if err != nil {
-		return err
+	all, err := folder.Machine(dataDir()).List(ctx) // a tenant can have a claim state any path
+	i := slices.IndexFunc(all, func(e folder.Entry) bool { return e.Namespace == namespace && e.Claim == name })
+	if i < 0 {
+		return errors.Join(errors.New("name either a peer or --pool. Only root on the peer of a live folder can leave out both"), err)
 	}
+	f := all[i]
 	client, err := dialVolumes()
 	if err != nil {
 		return err
@@ -107,8 +53,8 @@ func moveToFolder(c *cobra.Command, arg string, wait bool) error {
 		return claims.Annotations{volume.PoolAnnotation: nil, volume.PreferredPoolAnnotation: &pool.Name}, nil
 	})
 	if here := folder.StatusOf(claim).Peer; err == nil && volume.Home(pv) != here {
-		_, err = fmt.Fprintf(c.OutOrStdout(), "What %s has of the volume goes to pool %s. Its pods run on %s: "+
-			"`rookery volumes move %s %[1]s` brings them here.\n", cli.Printable(here), pool.Name, volume.Home(pv), arg)
+		_, err = fmt.Fprintf(withAliases(c.OutOrStdout()), "What %s has of the volume goes to pool %s. Its pods run on %s: "+
+			"`rookery volumes move %s %[1]s` brings them here.\n", cli.Printable(here), pool.Name, volume.Home(pv), namespace+"/"+name)
 		return err
 	}
 	if err != nil || !wait {

@@ -18,7 +18,7 @@ func volumesImportCommand() *cobra.Command {
 		Long: `Unpacks an archive that 'rookery volumes export' or tar has made into the volume of a claim.
 The volume has to be empty, and no pod may use it yet: create the claim, import, then create
 the pods. A claim that waits for its first pod gets its volume at once.
-` + buckets,
+` + claimNames + "\n" + buckets,
 		Example: `  rookery volumes import /mnt/usb/shop-data-20261220-100000.tar.zst data -n shop
   tar c -C /srv/photos . | rookery volumes import - shop/photos`}
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -35,7 +35,7 @@ the pods. A claim that waits for its first pod gets its volume at once.
 		}
 		defer file.Close()
 		progress := &meter{errOut: c.ErrOrStderr()}
-		in := progress.watch(namespace+"/"+claim, size, io.NopCloser(interruptible(c.Context(), file)))
+		in := progress.watch(aliased(namespace+"/"+claim), size, io.NopCloser(interruptible(c.Context(), file)))
 		defer in.Close()
 		archive, err := transfer.Decompress(in)
 		if err != nil {
@@ -54,7 +54,7 @@ the pods. A claim that waits for its first pod gets its volume at once.
 		if progress.end(); err != nil {
 			return err
 		}
-		fmt.Fprintf(c.OutOrStdout(), "Claim %s has the files of the archive.\n", claim)
+		fmt.Fprintf(c.OutOrStdout(), "Claim %s has the files of the archive.\n", aliased(claim))
 		if home != peer {
 			fmt.Fprintf(c.OutOrStdout(), "Its volume is on %s: --peer only places a volume that is not made yet.\n", home)
 		}

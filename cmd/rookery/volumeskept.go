@@ -75,10 +75,17 @@ func printKept(out io.Writer, items []admin.Kept) error {
 		if k.Bytes > 0 {
 			size = units.BytesSize(float64(k.Bytes))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", k.ID, k.Owner(), k.Reason, k.AsOf(), left,
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", k.ID, keptOwner(k), k.Reason, k.AsOf(), left,
 			orDash(size), strings.Join(k.Peers, ","))
 	}
 	return w.Flush()
+}
+
+func keptOwner(k admin.Kept) string {
+	if k.Alias == "" {
+		return k.Owner()
+	}
+	return shownClaim(k.Claim, k.Alias)
 }
 
 func volumesDiscardCommand() *cobra.Command {

@@ -38,14 +38,21 @@ go on using them. The mount stays in the background until umount, and hides what
 has until then. It follows the volume through moves and failovers. While the volume cannot be
 reached, programs get the error "Host is down".
 
-File locks hold between the mount and the pods. SQLite in WAL mode does not work through it.`,
+File locks hold between the mount and the pods. SQLite in WAL mode does not work through it.
+` + claimNames,
 		Example: `  rookery volumes mount shop/data /mnt/data
   rookery volumes mount --snapshot shop/before-upgrade /mnt/old`}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if snapshot && isPath(args[0]) {
+		if snapshot && (isPath(args[0]) || strings.Contains(args[0], "/.")) {
 			return fmt.Errorf("--snapshot needs the name of one: `rookery volumes points %s` lists them", args[0])
 		}
-		namespace, name, err := claimArgument(c, args[0])
+		var namespace, name string
+		var err error
+		if snapshot {
+			namespace, name, err = namespacedArgument(c, "snapshot", args[0])
+		} else {
+			namespace, name, err = claimArgument(c, args[0])
+		}
 		if err != nil {
 			return err
 		}
@@ -75,7 +82,7 @@ File locks hold between the mount and the pods. SQLite in WAL mode does not work
 					cli.Printable(f.Peer+":"+f.Path))
 			}
 		}
-		return runMount(c.Context(), job, c.OutOrStdout())
+		return runMount(c.Context(), job, withAliases(c.OutOrStdout()))
 	}
 	claimNamespaceFlag(c)
 	c.Flags().BoolVar(&snapshot, "snapshot", false, "mount the VolumeSnapshot of that name, read-only")

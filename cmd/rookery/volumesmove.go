@@ -20,10 +20,11 @@ With --pool in place of a peer, the volume and its copies move to another pool o
 their peers. Its pods are restarted; those of a local volume wait while it is
 copied. The peers go on if the command ends; to call that off, name the old pool.
 
-The path of a live folder stands for its claim. With neither a peer nor --pool, its
-volume moves to the disk that the folder is on, which gets a pool if it has none.
+With neither a peer nor --pool, the volume of a live folder moves to the disk that
+the folder is on, which gets a pool if it has none.
 A move waits for programs with open files in the folder before it stops a pod, and
-Ctrl-C then calls it off. A project that you move off its folder's peer stays away.`,
+Ctrl-C then calls it off. A project that you move off its folder's peer stays away.
+` + claimNames,
 		Example: `  rookery volumes move shop/data-postgres-0 pi3
   rookery volumes move data-postgres-0 pi3 -n shop --timeout 1d
   rookery volumes move shop/photos --pool big
@@ -36,7 +37,7 @@ Ctrl-C then calls it off. A project that you move off its folder's peer stays aw
 			return err
 		}
 		switch {
-		case len(args) == 2 && *pool != "", len(args) == 1 && *pool == "" && (!isPath(args[0]) || c.Flag("pool").Changed):
+		case len(args) == 2 && *pool != "", len(args) == 1 && *pool == "" && c.Flag("pool").Changed:
 			return errors.New("name either a peer or --pool")
 		case len(args) == 1:
 			if run.timeout > 0 {
@@ -45,7 +46,7 @@ Ctrl-C then calls it off. A project that you move off its folder's peer stays aw
 				c.SetContext(ctx)
 			}
 			if *pool == "" {
-				return moveToFolder(c, args[0], !run.detach)
+				return moveToFolder(c, namespace, claim, !run.detach)
 			}
 			return moveToPool(c, namespace, claim, *pool, !run.detach)
 		}

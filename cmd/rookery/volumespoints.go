@@ -17,13 +17,13 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 )
 
 // pointSubjects is the paragraph on [pointSubject] in the help.
 const pointSubjects = `
 WHAT is a claim as [NAMESPACE/]NAME, a workload such as deployment/NAME with -n,
-or all claims of a Compose project or a namespace as project/NAME or namespace/NAME.
-Root on its peer can also name a live folder by its path, such as ./data.`
+or all claims of a Compose project or a namespace as project/NAME or namespace/NAME.` + claimNames
 
 func volumesPointsCommand() *cobra.Command {
 	c := &cobra.Command{Use: "points [WHAT]", Short: "List restore points: snapshots, checkpoints, kept data and backups",
@@ -40,9 +40,11 @@ Backups are those at the destination of the schedule, and only administrators se
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		namespace, of, route := namespaces.Only(), "", "restore-points"
 		if len(args) > 0 {
-			if namespace, of, err = pointSubject(c, args[0]); err != nil {
+			subject, err := pointSubject(c, args[0])
+			if err != nil {
 				return err
 			}
+			namespace, of = subject.Namespace, subject.Name
 		}
 		if namespace != "" {
 			route = inNamespace(namespace, route) + "?of=" + url.QueryEscape(of)
@@ -77,7 +79,11 @@ func printPoints(out io.Writer, all []restorepoint.Point) error {
 		if !p.SetAside.IsZero() {
 			p.Reason += p.SetAside.Local().Format(", 01-02 15:04:05")
 		}
-		printRow(w, p.Namespace, p.At.Local().Format(time.DateTime), p.Name, strings.Join(p.Claims, ","), p.Reason,
+		var claims []string
+		for _, claim := range p.Claims {
+			claims = append(claims, shownClaim(claim, strings.TrimPrefix(p.Aliases[claim], p.Namespace+"/")))
+		}
+		printRow(w, p.Namespace, p.At.Local().Format(time.DateTime), p.Name, strings.Join(claims, ","), p.Reason,
 			strings.Join(p.Places, ","))
 	}
 	return w.Flush()
@@ -91,20 +97,20 @@ func printRow(w io.Writer, cells ...string) {
 	fmt.Fprintln(w, strings.Join(cells, "\t"))
 }
 
-// pointSubject reads a WHAT of [pointSubjects], as a namespace and a [restorepoint.Request.Of].
-func pointSubject(c *cobra.Command, arg string) (namespace, of string, _ error) {
+// pointSubject reads a WHAT of [pointSubjects], whose Name is a [restorepoint.Request.Of].
+func pointSubject(c *cobra.Command, arg string) (m alias.Match, _ error) {
 	flag := c.Flag("namespace").Value.String()
 	switch word, name, both := strings.Cut(arg, "/"); {
-	case !both || name == "":
+	case !both || name == "" || alias.IsPath(name):
 	case slices.Contains([]string{"project", "namespace", "ns"}, word):
 		if flag != "" && flag != name {
-			return "", "", fmt.Errorf("%s is not in namespace %s: leave out -n", arg, flag)
+			return m, fmt.Errorf("%s is not in namespace %s: leave out -n", arg, flag)
 		}
-		return name, "", nil
+		return alias.Match{Claim: alias.Claim{Namespace: name}}, nil
 	case restorepoint.WorkloadKind(word) != "" && (flag != "" || lacksNamespace(c, word)):
-		return cmp.Or(flag, contextNamespace()), arg, nil
+		return alias.Match{Claim: alias.Claim{Namespace: cmp.Or(flag, contextNamespace()), Name: arg}}, nil
 	}
-	return claimArgument(c, arg)
+	return pointArgument(c, arg)
 }
 
 // parseMoment reads a time in the past, in the time zone of now unless it names one. A date alone is its last second.

@@ -22,7 +22,8 @@ func volumesPromoteCommand() *cobra.Command {
 		Long: `A replicated volume waits for its peer if no copy is in sync, or if its claim says
 so. This has it go on from the newest copy instead, with the volumes that are used
 together with it. It says what that costs, and asks. What the copy lacks is kept
-if the peer comes back: see "rookery volumes kept".`,
+if the peer comes back: see "rookery volumes kept".
+` + claimNames,
 		Example: `  rookery volumes promote shop/data
   rookery volumes promote data -n shop --peer pi3`}
 	run := operationFlags(c)
@@ -36,7 +37,7 @@ if the peer comes back: see "rookery volumes kept".`,
 		if err := callPeer(c.Context(), http.MethodPost, route, request, &plan); err != nil {
 			return err
 		}
-		describePromotion(c.OutOrStdout(), plan, time.Now())
+		describePromotion(withAliases(c.OutOrStdout()), plan, time.Now())
 		if err := cli.Confirm(c, yes, "Promote without those writes?"); err != nil {
 			return err
 		}

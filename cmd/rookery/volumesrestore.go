@@ -2,10 +2,12 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +16,9 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume/kept"
 )
 
 // restoreFlags are those of `volumes restore`.
@@ -59,6 +64,7 @@ func (f *restoreFlags) restore(what string) (err error) {
 			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
 		}
 	}
+	var subject alias.Match
 	namespace := c.Flag("namespace").Value.String()
 	switch id, isKept := strings.CutPrefix(what, restorepoint.Kept+"/"); {
 	case f.from != "" && f.at != "":
@@ -66,17 +72,17 @@ func (f *restoreFlags) restore(what string) (err error) {
 	case f.from+f.at != "" && f.claim != "":
 		return errors.New("with --from or --at, name the claim as the argument, and leave out --claim")
 	case f.from+f.at != "":
-		namespace, request.Of, err = pointSubject(c, what)
+		subject, err = pointSubject(c, what)
 	case keptID.MatchString(id) && (namespace == "" || !isKept && f.as+f.claim != ""):
 		return f.restoreKept(id)
 	case !restorepoint.IsName(what) && !keptID.MatchString(strings.Split(id, ",")[0]):
 		return fmt.Errorf("%q is neither a restore point nor an ID of kept data: add --from POINT or --at TIME; "+
 			"`rookery volumes points` lists what there is", what)
 	case f.claim != "":
-		namespace, request.Of, err = claimArgument(c, f.claim)
-		fallthrough
+		subject, err = pointArgument(c, f.claim)
+		request.Point = what
 	default:
-		namespace, request.Point = cmp.Or(namespace, contextNamespace()), what
+		subject.Namespace, request.Point = cmp.Or(namespace, contextNamespace()), what
 	}
 	if err == nil && f.at != "" {
 		request.At, err = parseMoment(f.at, time.Now())
@@ -84,7 +90,10 @@ func (f *restoreFlags) restore(what string) (err error) {
 	if err != nil {
 		return err
 	}
-	return f.restorePoint(namespace, request)
+	if request.Of = subject.Name; subject.Path != "" {
+		return fmt.Errorf("%s is only a part of the claim %s: name that", what, subject.Key())
+	}
+	return f.restorePoint(subject.Namespace, request)
 }
 
 var keptID = regexp.MustCompile(`^[0-9a-f]{10}$`)
@@ -99,11 +108,11 @@ func (f *restoreFlags) restorePoint(namespace string, request restorepoint.Reque
 	var lines []string
 	replaces := false
 	for _, step := range plan.Steps {
-		format := "Claim %s/%s is created with the data of %s (%s ago), from %s."
+		format := "Claim %s is created with the data of %s (%s ago), from %s."
 		if step.Replaces {
-			replaces, format = true, "Claim %s/%s goes back to %s (%s ago), from %s. Its current data is kept."
+			replaces, format = true, "Claim %s goes back to %s (%s ago), from %s. Its current data is kept."
 		}
-		lines = append(lines, fmt.Sprintf(format, namespace, step.To, step.At.Local().Format(time.DateTime),
+		lines = append(lines, fmt.Sprintf(format, shownClaim(namespace+"/"+step.To, step.Alias), step.At.Local().Format(time.DateTime),
 			ago(max(time.Since(step.At), 0)), step.Point))
 	}
 	request.DryRun, request.Agreed = false, plan.ID
@@ -111,7 +120,7 @@ func (f *restoreFlags) restorePoint(namespace string, request restorepoint.Reque
 }
 
 func (f *restoreFlags) restoreKept(id string) error {
-	if err := qualifyClaims(f.command, &f.as, &f.claim); err != nil {
+	if err := f.qualifyClaims(id); err != nil {
 		return err
 	}
 	var plan restorepoint.KeptPlan
@@ -144,18 +153,37 @@ func (f *restoreFlags) confirm(plan []string, replaces bool, route string, reque
 	return f.submit(route, request)
 }
 
-// qualifyClaims puts the namespace of -n, if that is given, before the claims that are not "".
-func qualifyClaims(c *cobra.Command, claims ...*string) error {
-	if c.Flag("namespace").Value.String() == "" {
-		return nil
-	}
-	for _, claim := range claims {
-		if *claim != "" {
-			namespace, name, err := claimArgument(c, *claim)
-			if *claim = namespace + "/" + name; err != nil {
-				return err
-			}
+// qualifyClaims puts the namespace of -n before --as, and resolves --claim among the claims of some kept data.
+func (f *restoreFlags) qualifyClaims(id string) error {
+	c := f.command
+	if f.as != "" && c.Flag("namespace").Value.String() != "" {
+		namespace, name, err := namespacedArgument(c, "claim", f.as)
+		if f.as = namespace + "/" + name; err != nil {
+			return err
 		}
 	}
-	return nil
+	if f.claim == "" {
+		return nil
+	}
+	var data admin.KeptData
+	if err := callPeer(c.Context(), http.MethodGet, "kept", nil, &data); err != nil {
+		return err
+	}
+	items, _, err := kept.Find(data.Items, id)
+	if err != nil {
+		return err
+	}
+	var all []alias.Claim
+	for _, k := range items {
+		all = alias.WithDeleted(all, k.Claim, cmp.Or(k.Manifest, "{}"))
+	}
+	if found := alias.Resolve(all, f.claim); len(found) == 1 && found[0].Path == "" && c.Flag("namespace").Value.String() == "" {
+		f.claim = found[0].Key() // the ID says the project
+		return nil
+	}
+	namespace, name, err := resolver{c, func(_ context.Context, namespace string) ([]alias.Claim, error) {
+		return slices.DeleteFunc(slices.Clone(all), func(c alias.Claim) bool { return c.Namespace != namespace }), nil
+	}}.whole(f.claim)
+	f.claim = namespace + "/" + name
+	return err
 }

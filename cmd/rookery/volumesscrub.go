@@ -26,7 +26,7 @@ func volumesScrubCommand() *cobra.Command {
 		}
 		text, left := describeScrubs(all)
 		return errors.Join(left, output.Print(c.OutOrStdout(), all, func() error {
-			_, err := io.WriteString(c.OutOrStdout(), text)
+			_, err := io.WriteString(c.OutOrStdout(), aliased(text))
 			return err
 		}))
 	})

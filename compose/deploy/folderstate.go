@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/fill"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
@@ -154,14 +155,14 @@ func (p *Project) tellFolder(claim *v1.PersistentVolumeClaim, want folder.State,
 	}
 	if now.Snapshot != was.Snapshot && now.Snapshot != "" && now.State == folder.Attached {
 		p.note("volumes", "the volume now has the changes of %s, with its deletions. Its previous data is kept as snapshot/%s for a day: "+
-			"if you miss files, `rookery volumes restore %s/%s --from snapshot/%[2]s`", now.Path, now.Snapshot, p.Namespace, claim.Name)
+			"if you miss files, `rookery volumes restore %s --from snapshot/%[2]s`", now.Path, now.Snapshot, alias.Name(claim))
 	}
 	switch attach := want == folder.Attached; {
 	case now.Peer == "":
 	case away && attach && now.State == folder.Importing:
 		return fmt.Errorf("%s is unreachable, and has copied only a part of %s into its volume: wait for it, "+
-			"or go back with `rookery volumes restore %s/%s --from snapshot/%s` and run `up --folders=live` on another peer",
-			now.Peer, now.Path, p.Namespace, claim.Name, now.Snapshot)
+			"or go back with `rookery volumes restore %s --from snapshot/%s` and run `up --folders=live` on another peer",
+			now.Peer, now.Path, alias.Name(claim), now.Snapshot)
 	case away && attach && now.Answers == "":
 		return fmt.Errorf("%s is unreachable, and has not finished the first copy of %s: "+
 			"run `up` there when it is back", now.Peer, now.Path)

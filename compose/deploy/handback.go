@@ -13,6 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/adopt"
 	"github.com/rundigitalplatform/rookery/compose/fill"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume/transfer"
@@ -66,7 +67,7 @@ func (p *Project) namedClaims(ctx context.Context, model *types.Project) (map[st
 			named[keys[i]] = name
 		case compose.Disposable(claim) || claim.Labels[compose.ClaimLabel] == "":
 			p.warn("volumes", "the claim %s is not copied, because its volume is anonymous, external, has driver_opts, or "+
-				"is not in the files and profiles: `rookery volumes export %s/%[1]s` gets its files", name, p.Namespace)
+				"is not in the files and profiles: `rookery volumes export %[1]s` gets its files", alias.Name(claim))
 		}
 	}
 	return named, nil

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -108,7 +109,7 @@ func (m *mounting) keepImmutable(key string, claim, old *v1.PersistentVolumeClai
 	claim.Spec.StorageClassName, claim.Spec.AccessModes = old.Spec.StorageClassName, old.Spec.AccessModes
 	if old.Status.Phase == v1.ClaimBound && old.Annotations[volume.PoolAnnotation] != wishes.Pool {
 		m.warn(key+".pool", "the pool is chosen when a volume is made. To move that of claim %s: "+
-			"`rookery volumes move %s/%[1]s --pool %[3]s`", old.Name, old.Namespace, cmp.Or(wishes.Pool, volume.DefaultPool))
+			"`rookery volumes move %[1]s --pool %[2]s`", alias.Name(old), cmp.Or(wishes.Pool, volume.DefaultPool))
 	}
 	has, wanted := old.Spec.Resources.Requests.Storage(), claim.Spec.Resources.Requests.Storage()
 	if wishes.Size != "" && has.Cmp(*wanted) > 0 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 )
 
 const unknownPeers = "it is not known which peers have %s: the service may run on any, and sees that peer's files"
@@ -97,7 +98,7 @@ func (m *mounting) warnOfClaim(u user, source string) {
 	for _, tr := range m.trees {
 		if tr.exists && len(tr.users) == 0 && !m.made["claim/"+tr.claim] && below(source, m.place(tr.relative)) {
 			m.warn(u.mount.key, "what was written to %s is in the claim %s, and not in %s. To move it there, use "+
-				"`rookery volumes export %[4]s/%[2]s -`; then delete the claim", shown(tr.relative), tr.claim, source, m.plan.Namespace)
+				"`rookery volumes export %s -`; then delete the claim", shown(tr.relative), tr.claim, source, alias.Name(m.site.Claims[tr.claim]))
 		}
 	}
 }

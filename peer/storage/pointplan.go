@@ -24,6 +24,7 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/access"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -128,6 +129,7 @@ func (s *Server) planPoints(r *http.Request, choice restorepoint.Choice, as stri
 	}
 	var plan rewind.Plan
 	var from, digest []string
+	var kept []inventory.Kept
 	for _, claim := range choice.Claims() {
 		point := choice.Points[claim]
 		data := point.Data[claim]
@@ -152,9 +154,14 @@ func (s *Server) planPoints(r *http.Request, choice restorepoint.Choice, as stri
 		shown.Steps = append(shown.Steps, restorepoint.Step{
 			Claim: claim, Point: point.Name, At: point.At, To: path.Base(item.Claim), Replaces: item.Volume != "",
 		})
-		from = append(from, point.Name)
+		from, kept = append(from, point.Name), append(kept, data)
 		digest = append(digest, item.Claim, item.Volume, data.Name, data.Snapshot, strconv.FormatBool(item.Away))
 	}
 	shown.ID, shown.Notes = operation.Digest(digest...), append([]string{}, slices.Concat(choice.Notes, plan.Notes)...)
+	aliases := s.cfg.Aliases(kept...)
+	shown.Notes = aliases.Lines(shown.Notes)
+	for i, step := range shown.Steps {
+		shown.Steps[i].Alias = aliases[r.PathValue("namespace")+"/"+step.To]
+	}
 	return restoreOf(plan, strings.Join(slices.Compact(slices.Sorted(slices.Values(from))), ", ")), shown, nil
 }

@@ -70,6 +70,15 @@ func (s *Server) points(r *http.Request, backups bool) (list restorepoint.List, 
 	list.Items = slices.DeleteFunc(saved.Points(), func(p restorepoint.Point) bool {
 		return namespace != "" && p.Namespace != namespace
 	})
+	aliases := s.cfg.Aliases(saved.Kept...)
+	for i, p := range list.Items {
+		list.Items[i].Aliases = map[string]string{}
+		for _, claim := range p.Claims {
+			if name := aliases[p.Namespace+"/"+claim]; name != "" {
+				list.Items[i].Aliases[claim] = name
+			}
+		}
+	}
 	return list, saved, nil
 }
 

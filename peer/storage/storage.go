@@ -17,6 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/schedule"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 	"github.com/rundigitalplatform/rookery/keyring"
@@ -66,6 +67,8 @@ type Config struct {
 	Damaged func() (map[string]string, error)
 	// Leader is "" while there is none.
 	Leader func() string
+	// Aliases are those of the claims that exist, and of the deleted ones of some kept data. It may be nil.
+	Aliases func(...inventory.Kept) alias.Set
 	// Scrub is that of a move. It may be nil.
 	Scrub func(ctx context.Context, peer string, volumes ...string) (inventory.Scrub, error)
 }
@@ -83,6 +86,9 @@ type Server struct {
 func New(ctx context.Context, cfg Config) *Server {
 	if cfg.Alive == nil {
 		cfg.Alive = func(string) bool { return true }
+	}
+	if cfg.Aliases == nil {
+		cfg.Aliases = func(...inventory.Kept) alias.Set { return nil }
 	}
 	s := &Server{cfg: cfg, local: runner.NewStore(raftstore.NewMemory(), cfg.Self)}
 	s.runLocal = sync.OnceFunc(func() {

@@ -21,6 +21,10 @@ func (s Survey) Kept(ctx context.Context) (admin.KeptData, error) {
 		return admin.KeptData{}, err
 	}
 	all := admin.KeptData{Items: t.kept(), Unasked: map[string]string{}}
+	aliases := s.Aliases(all.Items...)
+	for i, k := range all.Items {
+		all.Items[i].Alias = aliases[k.Claim]
+	}
 	for peer, err := range t.silent {
 		all.Unasked[peer] = err.Error()
 	}

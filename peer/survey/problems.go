@@ -63,8 +63,13 @@ func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 		}
 	}
 	slices.SortFunc(all, func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) })
-	return slices.Concat(t.damage(), t.underPools(t.endangered()), t.unanswered(), t.disks(), t.poolProblems(), t.misplaced(),
+	all = slices.Concat(t.damage(), t.underPools(t.endangered()), t.unanswered(), t.disks(), t.poolProblems(), t.misplaced(),
 		t.diverged(kept), t.orphans(kept), all)
+	aliases := s.Aliases(kept...) // only here are those of deleted claims known
+	for i := range all {
+		aliases.Texts(&all[i].What, &all[i].Do)
+	}
+	return all
 }
 
 // missingClaims are those that unscheduled pods name, and that do not exist.

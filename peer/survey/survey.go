@@ -18,6 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -169,6 +170,16 @@ func (t *site) risks() map[string]lifecycle.Risk {
 	return all
 }
 
+// Aliases are those of the claims that exist, and of the deleted ones of some kept data.
+func (s Survey) Aliases(kept ...admin.Kept) alias.Set {
+	claims, _ := s.Claims.List(labels.Everything()) // a cache does not fail
+	all := alias.All(claims)
+	for _, k := range kept {
+		all = alias.WithDeleted(all, k.Claim, k.Manifest)
+	}
+	return alias.NewSet(all)
+}
+
 // Volumes lists the cluster's own PersistentVolumes.
 func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
 	t, err := s.look(ctx, false)
@@ -181,7 +192,7 @@ func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
 			return nil, err
 		}
 	}
-	out, risks := []admin.Volume{}, t.risks()
+	out, risks, aliases := []admin.Volume{}, t.risks(), s.Aliases()
 	for _, pv := range t.volumes {
 		r := volume.RecordOf(pv, nil)
 		primary := t.inventories[r.Primary()]
@@ -189,10 +200,10 @@ func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
 			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim, Importing: r.Importing,
 			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r), Unfenced: r.Pinned,
 			Restoring: r.Awaiting && !r.Importing, Unsettled: unsettled(r, checkpoints), Damaged: primary.Data[r.Name].Damaged,
-			Pool: pv.Annotations[volume.InPoolAnnotation],
+			Pool: pv.Annotations[volume.InPoolAnnotation], Alias: aliases[r.Claim],
 		}
 		if risk := risks[r.Name]; risk.Waits {
-			v.Waits = risk.What
+			v.Waits = aliases.Text(risk.What)
 		}
 		v.Transfers = transfers(primary.Sending[r.Name], v.Used)
 		out = append(out, v)

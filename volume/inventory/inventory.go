@@ -15,6 +15,8 @@ type Volume struct {
 	Kind  string `json:"kind"`            // "local" or "replicated"
 	Bytes int64  `json:"bytes"`           // that it has room for; 0: it has no size limit
 	Peer  string `json:"peer"`            // that has its files
+	// Alias is Claim as its Compose file names it, such as wiki/./data; "": it has no other name.
+	Alias string `json:"alias,omitempty"`
 	// Pool is the one in which that peer has them; "": the default one.
 	Pool string `json:"pool,omitempty"`
 	// Copies are on other peers.
@@ -76,6 +78,8 @@ type Kept struct {
 	Peers  []string  `json:"peers"`  // that have it, the one with the newest first
 	Bytes  int64     `json:"bytes"`  // that it takes; 0: that is not known
 	Since  time.Time `json:"since"`
+	// Alias is that of [Volume].
+	Alias string `json:"alias,omitempty"`
 	// At is when it was last written to, as far as its snapshot tells; null: it has none.
 	At *time.Time `json:"at,omitempty"`
 	// Left is for how long it is kept still; negative: until a person deletes it.

@@ -28,6 +28,8 @@ type Point struct {
 	Reason   string    `json:"reason"` // why it exists, for a person
 	Places   []string  `json:"places"` // the peers that have it, or where the backup is stored
 	Claims   []string  `json:"claims"`
+	// Aliases has [inventory.Volume.Alias] for those of Claims that have one.
+	Aliases map[string]string `json:"aliases,omitempty"`
 	// Data says where each claim's is.
 	Data map[string]inventory.Kept `json:"-"`
 }
@@ -70,6 +72,7 @@ type Step struct {
 	// To is the claim that gets the data. Replaces: it exists, and what it has now is kept. Otherwise it is created.
 	To       string `json:"to"`
 	Replaces bool   `json:"replaces"`
+	Alias    string `json:"alias,omitempty"` // of To
 }
 
 // KeptRequest asks for the restore of kept data by its ID alone. Its claims are NAME or NAMESPACE/NAME.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/ingress"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/monitor"
 	"github.com/rundigitalplatform/rookery/peer/status"
@@ -60,7 +61,7 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 			r.Lacks[pod.Namespace+"/"+pod.Name] = why
 		}
 	}
-	r.Problems, r.Digest = f.Own(), c.digest(c.cfg.Store.Revision())
+	r.Problems, r.Digest = c.aliased(f.Own()), c.digest(c.cfg.Store.Revision())
 	return r
 }
 
@@ -136,7 +137,24 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 			status.Standstill(found, f.Status, objects, c.cfg.Parts.NeedsLease)
 		}
 	}
-	return found, quorum
+	return c.aliased(found), quorum
+}
+
+// aliased has problems name claims as their Compose files do. Their IDs and objects stay.
+func (c *Collector) aliased(all []admin.Problem) []admin.Problem {
+	if len(all) == 0 {
+		return all
+	}
+	aliases := c.aliases()
+	for i := range all {
+		aliases.Texts(&all[i].What, &all[i].Do, &all[i].Story, &all[i].Redacted)
+	}
+	return all
+}
+
+func (c *Collector) aliases() alias.Set {
+	claims, _ := c.cfg.Informers.Core().V1().PersistentVolumeClaims().Lister().List(labels.Everything()) // a cache does not fail
+	return alias.NewSet(alias.All(claims))
 }
 
 // routeFaults are what Ingresses and Gateways ask for and do not get.

@@ -48,6 +48,7 @@ func (c *Collector) Status(ctx context.Context, judge Judge) admin.Status {
 			s.Problems = append(s.Problems, p.WithObject())
 		}
 	}
+	s.Pods.Waiting = c.aliases().Lines(s.Pods.Waiting)
 	s.Survival = status.Survival(s, c.volumeRisks(len(s.Peers)))
 	return s
 }
@@ -62,6 +63,10 @@ func (c *Collector) volumeRisks(peers int) []admin.Risk {
 	risks := status.LocalVolumes(volumes, claims)
 	if peers == 2 {
 		risks = append(risks, status.VolumesOfTwo(volumes, claims)...)
+	}
+	aliases := c.aliases()
+	for i := range risks {
+		aliases.Texts(&risks[i].What)
 	}
 	return risks
 }

@@ -1,0 +1,123 @@
+// Package alias names claims as their Compose files do: wiki/./data stands for the claim wiki/data-a324e8560d.
+// [Resolve] finds the claim of what a user has typed, and a [Set] puts the aliases into what is shown. Whoever may edit
+// a claim chooses its alias, so an alias is only text, and never leads out of its namespace.
+package alias
+
+import (
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+)
+
+// What package compose writes on a claim, and documents.
+const (
+	KindLabel        = "compose.rookery.io/claim"
+	SourceAnnotation = "compose.rookery.io/source"
+
+	Named, Anonymous, Directory, File, Copy = "named", "anonymous", "directory", "file", "copy"
+)
+
+// hashed matches the name of a claim that Compose has made up.
+var hashed = regexp.MustCompile(`(^|-)[0-9a-f]{10}$`)
+
+// Claim has all names of a claim.
+type Claim struct {
+	Namespace, Name string
+	// Source is what the Compose file calls it: ./data, /srv/data, wiki_db, or db:/var/lib/mysql for an anonymous
+	// volume. It is empty for other claims.
+	Source   string
+	Folder   string   // the absolute path of its live folder
+	Services []string // that mount it
+}
+
+// Of reads the names that a claim states, which are all but Services.
+func Of(claim metav1.Object) Claim {
+	c := Claim{Namespace: claim.GetNamespace(), Name: claim.GetName()}
+	switch source := claim.GetAnnotations()[SourceAnnotation]; claim.GetLabels()[KindLabel] {
+	case Named, Anonymous:
+		c.Source = source
+	case Directory, File, Copy:
+		if source == "" || !hashed.MatchString(c.Name) { // it was restored beside the claim of that path
+			break
+		}
+		c.Source, c.Folder = path.Clean(source), folder.StatusOf(claim).Path
+		if c.Source != "." && filepath.IsLocal(c.Source) {
+			c.Source = "./" + c.Source
+		}
+	}
+	return c
+}
+
+// Key is NAMESPACE/NAME.
+func (c Claim) Key() string { return c.Namespace + "/" + c.Name }
+
+// IsPath tells what cannot be the name of a claim, a volume or a service.
+func IsPath(ref string) bool { return strings.HasPrefix(ref, ".") || strings.HasPrefix(ref, "/") }
+
+// Namespace is that of a project with a short name.
+func Namespace(project string) string { return strings.ReplaceAll(project, "_", "-") }
+
+// volumeKey is the key of a volume in the file, if Docker's name for it is PROJECT_KEY.
+func (c Claim) volumeKey() string {
+	if n := len(c.Namespace); len(c.Source) > n && c.Source[n] == '_' && Namespace(c.Source[:n]) == c.Namespace {
+		return c.Source[n+1:]
+	}
+	return ""
+}
+
+// Match is a claim, or a file or directory in it.
+type Match struct {
+	Claim
+	Path string // "": all of the claim
+}
+
+// Resolve returns what ref may stand for among the claims of one namespace: a claim's name, a Source, a volume's key in
+// the file, a path in a Folder, or a service. All but a service may be followed by a path. A claim's name goes first.
+func Resolve(all []Claim, ref string) (found []Match) {
+	add := func(c Claim, top string) {
+		if sub, in := below(top, ref); in && !slices.ContainsFunc(found, func(m Match) bool { return m.Name == c.Name }) {
+			found = append(found, Match{c, sub})
+		}
+	}
+	if !IsPath(ref) {
+		for _, c := range all {
+			add(c, c.Name)
+		}
+		if len(found) > 0 {
+			return found
+		}
+	}
+	for _, c := range all {
+		switch {
+		case IsPath(ref) && IsPath(c.Source):
+			add(c, c.Source)
+			add(c, c.Folder)
+		case IsPath(ref):
+		case slices.Contains(c.Services, ref):
+			found = append(found, Match{Claim: c})
+		case c.Source != ".": // in which every mistyped name would be a file
+			add(c, c.Source)
+			add(c, c.volumeKey())
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(found), func(m Match) bool { // the innermost claim has the file
+		return slices.ContainsFunc(found, func(other Match) bool { return len(other.Path) < len(m.Path) })
+	})
+}
+
+// below returns the way from top to a path, if that is top or in it.
+func below(top, name string) (sub string, in bool) {
+	sub, err := filepath.Rel(top, name)
+	if top == "" || name == "" || err != nil || !filepath.IsLocal(sub) {
+		return "", false
+	} else if sub == "." {
+		return "", true
+	}
+	return sub, true
+}
