@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -31,6 +32,8 @@ const (
 	boundContent  = "snapshot.storage.kubernetes.io/volumesnapshotcontent-bound-protection"
 	// defaultSnapshotClass marks the class of VolumeSnapshots that name none.
 	defaultSnapshotClass = "snapshot.storage.kubernetes.io/is-default-class"
+	// replacedLife is how long the snapshot before the restore of a single file stays: as a day's automatic point does.
+	replacedLife = 48 * time.Hour
 )
 
 // refusal is why a user cannot have something, in the user's words. It is told, and not tried again by itself.
@@ -115,12 +118,19 @@ func (s *snapshotter) reconcile(ctx context.Context) error {
 		do := s.bind
 		if v.DeletionTimestamp != nil {
 			do = s.release
+		} else if v.Labels[folder.ReplacedLabel] != "" && time.Since(v.CreationTimestamp.Time) > replacedLife {
+			do = s.expire
 		}
 		if err := do(ctx, v.DeepCopy()); err != nil && !stale(err) {
 			errs = append(errs, fmt.Errorf("VolumeSnapshot %s/%s: %w", v.Namespace, v.Name, err))
 		}
 	}
 	return errors.Join(append(errs, s.tend(ctx, contents))...)
+}
+
+// expire spares a VolumeSnapshot whose label was removed meanwhile.
+func (s *snapshotter) expire(ctx context.Context, v *snapshotv1.VolumeSnapshot) error {
+	return s.api.SnapshotV1().VolumeSnapshots(v.Namespace).Delete(ctx, v.Name, *metav1.NewRVDeletionPrecondition(v.ResourceVersion))
 }
 
 // bind makes the content of a VolumeSnapshot, and writes into the status how that is.

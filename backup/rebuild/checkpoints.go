@@ -32,7 +32,7 @@ func withoutCheckpoints(kv *raftstore.KV) (*raftstore.KV, error) {
 	if err := snapshot.UnmarshalJSON(kv.Value); err != nil {
 		return nil, fmt.Errorf("restore %s: %w", kv.Key, err)
 	}
-	if snapshot.GetLabels()[folder.SnapshotLabel] != "" {
+	if labels := snapshot.GetLabels(); labels[folder.SnapshotLabel]+labels[folder.ReplacedLabel] != "" {
 		owners := snapshot.GetOwnerReferences()
 		for i := range owners {
 			owners[i].UID = "before-the-restore"

@@ -73,14 +73,18 @@ func operationFlags(c *cobra.Command) *submission {
 	return s
 }
 
+// limited is the command's context, with --timeout.
+func (s *submission) limited() (context.Context, context.CancelFunc) {
+	if s.timeout > 0 {
+		return context.WithTimeout(s.command.Context(), s.timeout)
+	}
+	return context.WithCancel(s.command.Context())
+}
+
 // submit posts a request, and follows its operation. After Ctrl-C or --timeout it cancels that, and says how far it got.
 func (s *submission) submit(route string, request any) error {
-	ctx := s.command.Context()
-	if s.timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.timeout)
-		defer cancel()
-	}
+	ctx, end := s.limited()
+	defer end()
 	var op operation.Status
 	lasting := context.WithoutCancel(ctx) // an operation that was stored unseen could not be cancelled
 	posting, cancel := context.WithTimeout(lasting, peerPatience)

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/volume/fileops"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -42,6 +44,26 @@ func TestParseMoment(t *testing.T) {
 	} {
 		if got := fmt.Sprint(parseMoment(text, now)); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestChooseVersion(t *testing.T) {
+	version := func(name string, hour int64, etag string) fileops.Version {
+		v := fileops.Version{Point: "snapshot/" + name, Snapshot: name, At: time.Unix(hour*3600, 0)}
+		if etag != "" {
+			v.File = fileops.File{Kind: fileops.Regular, ETag: etag}
+		}
+		return v
+	}
+	h := fileops.NewHistory(fileops.File{ETag: "3"},
+		[]fileops.Version{version("a", 2, ""), version("b", 4, "1"), version("c", 6, "2"), version("d", 8, "3")})
+	for want, r := range map[string]restorepoint.Request{
+		"snapshot/c": {}, "snapshot/b": {At: time.Unix(5*3600, 0)}, "snapshot/d": {Point: "d"},
+		"did not exist": {Point: "snapshot/a"}, "that old": {At: time.Unix(1, 0)}, "with --as": {Point: "backup/b"},
+	} {
+		if v, err := chooseVersion(h, r); !strings.Contains(fmt.Sprint(v.Point, err), want) {
+			t.Errorf("%+v: %s, %v; want %s", r, v.Point, err, want)
 		}
 	}
 }

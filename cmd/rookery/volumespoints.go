@@ -30,10 +30,13 @@ func volumesPointsCommand() *cobra.Command {
 		Args: cobra.MaximumNArgs(1),
 		Long: `Lists all earlier data that "rookery volumes restore" can bring back, the newest first.
 Backups are those at the destination of the schedule, and only administrators see them.
+For a file or directory in a volume, also a deleted one, it lists the snapshots and
+checkpoints that have another version of it.
 ` + pointSubjects,
 		Example: `  rookery volumes points
   rookery volumes points shop/data
   rookery volumes points ./data
+  rookery volumes points ./data/notes.txt
   rookery volumes points statefulset/db -n shop
   rookery volumes points project/blog -o json`}
 	output, namespaces := cli.OutputFlag(c), cli.NamespaceFilter(c)
@@ -43,6 +46,8 @@ Backups are those at the destination of the schedule, and only administrators se
 			subject, err := pointSubject(c, args[0])
 			if err != nil {
 				return err
+			} else if subject.Path != "" {
+				return listVersions(c, output, subject)
 			}
 			namespace, of = subject.Namespace, subject.Name
 		}

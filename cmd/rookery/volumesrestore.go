@@ -29,18 +29,23 @@ type restoreFlags struct {
 }
 
 func volumesRestoreCommand() *cobra.Command {
-	c := &cobra.Command{Use: "restore WHAT", Short: "Take a claim, a workload or a project back to a restore point",
+	c := &cobra.Command{Use: "restore WHAT", Short: "Take a file, a claim, a workload or a project back to a restore point",
 		Args: cobra.ExactArgs(1),
 		Long: `Restores data that "rookery volumes points" lists: by name with --from, or the newest
 that is not later than --at. It shows its plan, and asks. The pods stop and start
 again in their present version, and their Source is on hold meanwhile. What is
 replaced becomes a restore point itself. A deleted claim is created again. With
 --as the data goes into a new claim instead, and nothing stops.
+
+A file or directory in a volume comes back alone, and nothing stops. By default it
+gets its newest other version. What it replaces is kept for two days.
 ` + pointSubjects + `
-Without --from and --at it is a restore point or the ID of kept data, and all its
-claims go back.` + byTheLeader,
+
+Without --from and --at, WHAT can be a restore point or the ID of kept data, and all
+its claims go back.` + byTheLeader,
 		Example: `  rookery volumes restore shop/data --from snapshot/before-upgrade
   rookery volumes restore ./data --at 10m
+  rookery volumes restore ./data/notes.txt --at yesterday
   rookery volumes restore project/blog --at 'yesterday 23:00'
   rookery volumes restore deployment/web -n shop --at 2h --dry-run
   rookery volumes restore shop/data --at 1d --as data-before
@@ -76,8 +81,10 @@ func (f *restoreFlags) restore(what string) (err error) {
 	case keptID.MatchString(id) && (namespace == "" || !isKept && f.as+f.claim != ""):
 		return f.restoreKept(id)
 	case !restorepoint.IsName(what) && !keptID.MatchString(strings.Split(id, ",")[0]):
-		return fmt.Errorf("%q is neither a restore point nor an ID of kept data: add --from POINT or --at TIME; "+
-			"`rookery volumes points` lists what there is", what)
+		if subject, err = pointSubject(c, what); subject.Path == "" || f.claim != "" {
+			return errors.Join(fmt.Errorf("%q is no restore point, ID of kept data or file in a volume: "+
+				"add --from POINT or --at TIME; `rookery volumes points` lists what there is", what), err)
+		}
 	case f.claim != "":
 		subject, err = pointArgument(c, f.claim)
 		request.Point = what
@@ -91,7 +98,7 @@ func (f *restoreFlags) restore(what string) (err error) {
 		return err
 	}
 	if request.Of = subject.Name; subject.Path != "" {
-		return fmt.Errorf("%s is only a part of the claim %s: name that", what, subject.Key())
+		return f.restoreFile(subject, request)
 	}
 	return f.restorePoint(subject.Namespace, request)
 }

@@ -22,7 +22,10 @@ import (
 // Write writes the directory and all in it. Sockets are left out: they are a running program's. Of files that
 // are written to meanwhile, the archive may have some changes and lack earlier ones; a file that gets shorter is an error.
 // Damaged files are left out: then the archive is complete otherwise, and the error is a [damage.LeftOut].
-func Write(ctx context.Context, w io.Writer, dir string) error {
+func Write(ctx context.Context, w io.Writer, dir string) error { return WritePart(ctx, w, dir, "") }
+
+// WritePart is [Write] for what is at a clean path below the directory, with the directories on the way to it.
+func WritePart(ctx context.Context, w io.Writer, dir, part string) error {
 	d, err := beneath.Open(dir)
 	if err != nil {
 		return fmt.Errorf("archive files: %w", err)
@@ -32,7 +35,18 @@ func Write(ctx context.Context, w io.Writer, dir string) error {
 	t.Writer = tar.NewWriter(t.out)
 	var damaged []string
 	buf := make([]byte, 128<<10)
-	err = d.Walk("", func(path string, fd int, stat *unix.Stat_t) error {
+	for i, letter := range part {
+		if letter != '/' {
+			continue
+		}
+		err := d.Walk(part[:i], func(path string, fd int, stat *unix.Stat_t) error {
+			return cmp.Or(t.add(path, fd, stat), beneath.ErrSkip)
+		})
+		if err != nil {
+			return fmt.Errorf("archive files: %w", err)
+		}
+	}
+	err = d.Walk(part, func(path string, fd int, stat *unix.Stat_t) error {
 		if damage.Is(tryReading(ctx, fd, stat, buf)) { // add meets any other error again
 			damaged = append(damaged, path)
 			return nil

@@ -160,6 +160,7 @@ func managedKeys() []key {
 		annotation("rookery.io/moved-from", volume),
 		label("rookery.io/recent-of", "VolumeSnapshot"),
 		label("rookery.io/folder-of", "VolumeSnapshot"),
+		label("rookery.io/replaced-of", "VolumeSnapshot"),
 		annotation("rookery.io/lent-to", claim),
 		annotation("rookery.io/lent-parts", claim),
 		label("compose.rookery.io/project"),

@@ -124,6 +124,8 @@ func (s Saved) pointOf(v *snapshotv1.VolumeSnapshot) (_ Point, listed bool) {
 	p := Point{Kind: Snapshot, Name: v.Name, At: v.CreationTimestamp.Time, Reason: madeBy(v.Labels[volume.ScheduledLabel] != "")}
 	if v.Labels[folder.RecentLabel] != "" {
 		p.Reason = "automatic"
+	} else if v.Labels[folder.ReplacedLabel] != "" {
+		p.Reason = "before a file was restored"
 	}
 	if v.Status != nil && v.Status.CreationTime != nil && v.Status.CreationTime.After(p.At) {
 		p.At = v.Status.CreationTime.Time

@@ -27,7 +27,7 @@ const longPoll = time.Minute
 
 var errMoved = errors.New("the volume has just moved: try again")
 
-// File carries out a request on the volume's primary, with this peer's rights. Only Get and List have content, which
+// File carries out a request on the volume's primary, with this peer's rights. Only Get, List and Archive have content, which
 // the caller closes.
 func (s *Server) File(ctx context.Context, r fileops.Request) (_ fileops.File, content io.ReadCloser, _ error) {
 	return s.file(ctx, r, true)
@@ -43,8 +43,10 @@ func (s *Server) file(ctx context.Context, r fileops.Request, forward bool) (f f
 	case err != nil:
 	case r.Path != "" && !fs.ValidPath(r.Path):
 		err = reply.BadRequest("%q is not a path in a volume: write it like conf/app.ini", r.Path)
-	case r.Snapshot && !hasContent(r.Op):
+	case r.Snapshot && !hasContent(r.Op) && r.Op != fileops.Summary:
 		err = reply.BadRequest("a snapshot's files can only be listed and read")
+	case !r.Snapshot && r.Op == fileops.Archive:
+		err = reply.BadRequest("only the files of a snapshot are archived here: use `rookery volumes export`")
 	case volume.Home(pv) != s.cfg.Self && forward:
 		return s.ask(ctx, pv, r)
 	case volume.Home(pv) != s.cfg.Self:
@@ -53,13 +55,19 @@ func (s *Server) file(ctx context.Context, r fileops.Request, forward bool) (f f
 		return s.read(ctx, pv, r, open)
 	case r.Op == fileops.Stat || r.Op == fileops.Wait:
 		f, err = s.stat(ctx, pv, r)
+	case r.Op == fileops.Summary:
+		f, err = s.summary(ctx, pv, r, open)
+	case r.Op == fileops.Restore:
+		f, err = s.restore(ctx, pv, r)
 	default:
 		f, err = s.write(ctx, pv, r)
 	}
 	return f, nil, err
 }
 
-func hasContent(op fileops.Op) bool { return op == fileops.Get || op == fileops.List }
+func hasContent(op fileops.Op) bool {
+	return op == fileops.Get || op == fileops.List || op == fileops.Archive
+}
 
 // moved asks only the cache.
 func (s *Server) moved(pv *v1.PersistentVolume) bool {
@@ -109,7 +117,9 @@ func (s *Server) acquire(ctx context.Context, pv *v1.PersistentVolume, open open
 func (s *Server) read(ctx context.Context, pv *v1.PersistentVolume, r fileops.Request, open opener) (
 	f fileops.File, content io.ReadCloser, _ error) {
 	g, err := s.acquire(ctx, pv, open)
-	if err == nil {
+	if err == nil && r.Op == fileops.Archive {
+		f, content, err = pack(ctx, g.dir, r.Path)
+	} else if err == nil {
 		f, content, err = fileops.Read(g.dir, r)
 	}
 	if err != nil {
@@ -195,12 +205,11 @@ func (s *Server) write(ctx context.Context, pv *v1.PersistentVolume, r fileops.R
 		r.Body = io.NewSectionReader(spool, 0, r.Size)
 	}
 	name := volume.Name(pv)
-	for _, busy := s.writing.Swap(name, true); busy; _, busy = s.writing.Swap(name, true) {
-		if !backoff.Sleep(ctx, look) {
-			return f, ctx.Err()
-		}
+	done, err := s.exclude(ctx, name)
+	if err != nil {
+		return f, err
 	}
-	defer s.writing.Delete(name)
+	defer done()
 	g, err := s.acquire(ctx, pv, s.openClaim)
 	defer func() { err = errors.Join(err, g.release()) }()
 	if err != nil {
@@ -216,6 +225,16 @@ func (s *Server) write(ctx context.Context, pv *v1.PersistentVolume, r fileops.R
 	r.Body = fencedReader{r.Body, g}
 	f, err = fileops.Write(g.dir, r)
 	return f, cmp.Or(err, g.fenced())
+}
+
+// exclude waits until no other single file of a volume is being changed, and keeps it so until done is called.
+func (s *Server) exclude(ctx context.Context, name string) (done func(), _ error) {
+	for _, busy := s.writing.Swap(name, true); busy; _, busy = s.writing.Swap(name, true) {
+		if !backoff.Sleep(ctx, look) {
+			return nil, ctx.Err()
+		}
+	}
+	return func() { s.writing.Delete(name) }, nil
 }
 
 // receive always leaves as much free as the file has: the cluster's state may be on the same disk.

@@ -2,6 +2,7 @@ package mounts
 
 import (
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
@@ -9,9 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	authorizationv1 "k8s.io/api/authorization/v1"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/rundigitalplatform/rookery/internal/apiserver/reply"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -54,6 +57,28 @@ func TestUsersDoNotWriteBehindAReleasedFolder(t *testing.T) {
 		New(Config{Client: fake.NewClientset(claim)}).serveFile(w, r, c.ofUser)
 		if strings.Contains(w.Body.String(), "h1:/srv/cfg") != c.refused {
 			t.Errorf("%+v: %s", c, w.Body)
+		}
+	}
+}
+
+func TestVersionsTakeMoreRightsThanFiles(t *testing.T) {
+	for _, c := range []struct{ method, query, lacks string }{
+		{"GET", "op=versions", "create persistentvolumeclaims"},
+		{"GET", "op=archive&snapshot", "create persistentvolumeclaims"},
+		{"GET", "op=summary", "create pods"},
+		{"POST", "op=restore&from=a", "update persistentvolumeclaims"},
+		{"POST", "op=restore&from=a", "create volumesnapshots"},
+	} {
+		mux, w := http.NewServeMux(), httptest.NewRecorder()
+		New(Config{Client: fake.NewClientset()}).Register(mux, func(_ *http.Request, right authorizationv1.ResourceAttributes) error {
+			if right.Namespace == "wiki" && right.Verb+" "+right.Resource == c.lacks {
+				return reply.Errorf(http.StatusForbidden, "no")
+			}
+			return nil
+		})
+		mux.ServeHTTP(w, httptest.NewRequest(c.method, "/rookery/v1/namespaces/wiki/files/data?path=a&"+c.query, nil))
+		if w.Code != http.StatusForbidden {
+			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
 		}
 	}
 }

@@ -39,18 +39,35 @@ func (s *Server) Register(mux *http.ServeMux, allowed func(*http.Request, author
 	mux.HandleFunc("POST /rookery/v1/files/{namespace}/{name}", ofPeer)
 	mux.HandleFunc("DELETE /rookery/v1/files/{namespace}/{name}", ofPeer)
 	mux.HandleFunc("/rookery/v1/namespaces/{namespace}/files/{name}", func(w http.ResponseWriter, r *http.Request) {
-		// These rights get at the files anyway, by a pod that mounts the claim, or a claim made from the snapshot.
-		right := authorizationv1.ResourceAttributes{Namespace: r.PathValue("namespace"), Verb: "create", Resource: "pods"}
-		err := allowed(r, right)
-		if right.Resource = "persistentvolumeclaims"; err == nil && r.URL.Query().Has("snapshot") {
-			err = allowed(r, right)
-		}
-		if err != nil {
-			reply.JSON(w, nil, err)
-			return
+		for _, right := range rightsFor(r.URL.Query()) {
+			right.Namespace = r.PathValue("namespace")
+			if err := allowed(r, right); err != nil {
+				reply.JSON(w, nil, err)
+				return
+			}
 		}
 		s.serveFile(w, r, true)
 	})
+}
+
+// rightsFor returns those that get at the files anyway: by a pod that mounts the claim, or a claim made from the snapshot.
+// A restore also sets owners and modes, so it takes the rights for restoring all of the claim, and for its snapshot.
+func rightsFor(query url.Values) []authorizationv1.ResourceAttributes {
+	all := []authorizationv1.ResourceAttributes{
+		{Verb: "create", Resource: "pods"}, {Verb: "create", Resource: "persistentvolumeclaims"},
+		{Verb: "list", Resource: "persistentvolumeclaims"},
+		{Verb: "update", Resource: "persistentvolumeclaims"}, {Verb: "delete", Resource: "pods"},
+		{Verb: "create", Group: "snapshot.storage.k8s.io", Resource: "volumesnapshots"},
+	}
+	switch op := fileops.Op(query.Get("op")); {
+	case op == fileops.Restore:
+		return all
+	case op == fileops.Versions: // as for the list of restore points
+		return all[:3]
+	case query.Has("snapshot"):
+		return all[:2]
+	}
+	return all[:1]
 }
 
 // methodOf is "" for an unknown operation.
@@ -58,6 +75,7 @@ func methodOf(op fileops.Op) string {
 	return map[fileops.Op]string{
 		fileops.Stat: "GET", fileops.Wait: "GET", fileops.List: "GET", fileops.Get: "GET",
 		fileops.Put: "PUT", fileops.Chown: "POST", fileops.Mkdir: "POST", fileops.Delete: "DELETE",
+		fileops.Summary: "GET", fileops.Versions: "GET", fileops.Archive: "GET", fileops.Restore: "POST",
 	}[op]
 }
 
@@ -66,12 +84,13 @@ func parse(r *http.Request, ofUser bool) (fileops.Request, error) {
 	usual := map[string]fileops.Op{"GET": fileops.Get, "PUT": fileops.Put, "POST": fileops.Mkdir, "DELETE": fileops.Delete}
 	req := fileops.Request{
 		Op: cmp.Or(fileops.Op(query.Get("op")), usual[r.Method]), Path: query.Get("path"), After: query.Get("after"),
-		Namespace: r.PathValue("namespace"), Name: r.PathValue("name"), Snapshot: query.Has("snapshot"),
+		Namespace: r.PathValue("namespace"), Name: r.PathValue("name"), Snapshot: query.Has("snapshot"), From: query.Get("from"),
 		IfMatch: r.Header.Get("If-Match"), IfNoneMatch: r.Header.Get("If-None-Match"), Body: r.Body, Size: r.ContentLength,
 	}
 	switch meta := r.Header.Get(fileHeader); {
 	case methodOf(req.Op) != r.Method:
-		return req, reply.BadRequest("this route takes PUT, POST, DELETE, and GET with op=list, stat, wait or none")
+		return req, reply.BadRequest("this route takes PUT, DELETE, POST with op=restore or none, " +
+			"and GET with op=list, stat, wait, summary, versions, archive or none")
 	case req.Op == fileops.Put && req.Size < 0:
 		return req, reply.Errorf(http.StatusLengthRequired, "send the file's size as Content-Length")
 	case meta != "" && !ofUser:
@@ -107,6 +126,11 @@ func (s *Server) serveFile(w http.ResponseWriter, r *http.Request, ofUser bool) 
 		reply.JSON(w, nil, err)
 		return
 	}
+	if req.Op == fileops.Versions {
+		history, err := s.history(r.Context(), req)
+		reply.JSON(w, history, withStatus(req.Path, err))
+		return
+	}
 	f, content, err := s.file(r.Context(), req, ofUser)
 	if err != nil {
 		reply.JSON(w, nil, withStatus(req.Path, err))
@@ -119,17 +143,22 @@ func (s *Server) serveFile(w http.ResponseWriter, r *http.Request, ofUser bool) 
 		reply.JSON(w, f, nil)
 		return
 	}
-	if h.Set("Content-Type", "application/json"); req.Op == fileops.Get { // a pod's file must not run in this origin
+	if h.Set("Content-Type", "application/json"); req.Op != fileops.List { // a pod's file must not run in this origin
 		h.Set("Content-Type", "application/octet-stream")
 		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": path.Base(req.Path)}))
 	}
 	h.Set("Content-Security-Policy", "sandbox; default-src 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
-	h.Set("Content-Length", strconv.FormatInt(f.Size, 10))
-	_, _ = io.Copy(w, content) // the client sees a failure by the length
+	if req.Op != fileops.Archive {
+		h.Set("Content-Length", strconv.FormatInt(f.Size, 10))
+	}
+	_, failed := io.Copy(w, content)
 	if err := content.Close(); err != nil {
 		s.cfg.Log.Warn("cannot release a volume after a download", "namespace", req.Namespace, "name", req.Name, "err", err)
+	}
+	if failed != nil && req.Op == fileops.Archive { // of all others the client sees a failure by the length
+		panic(http.ErrAbortHandler)
 	}
 }
 
@@ -192,7 +221,7 @@ func (s *Server) send(ctx context.Context, peer string, r fileops.Request) (*htt
 	if err != nil {
 		return nil, err
 	}
-	query := url.Values{"op": {string(r.Op)}, "path": {r.Path}, "after": {r.After}}
+	query := url.Values{"op": {string(r.Op)}, "path": {r.Path}, "after": {r.After}, "from": {r.From}}
 	if r.Snapshot {
 		query.Set("snapshot", "")
 	}

@@ -58,12 +58,13 @@ type Config struct {
 // Server has the sessions of this peer's volumes. Its methods may be called concurrently.
 type Server struct {
 	gate
-	cfg      Config
-	leased   atomic.Int32 // sessions that need the lease
-	sessions sync.RWMutex // each holds it for reading
-	writing  sync.Map     // the volumes in which a single file is being changed
-	life     context.Context
-	stop     context.CancelFunc
+	cfg       Config
+	leased    atomic.Int32 // sessions that need the lease
+	sessions  sync.RWMutex // each holds it for reading
+	writing   sync.Map     // the volumes in which a single file is being changed
+	restoring sync.Map     // those in which one is being restored
+	life      context.Context
+	stop      context.CancelFunc
 }
 
 // New returns a server without sessions, which costs nothing.

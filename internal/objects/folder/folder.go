@@ -26,6 +26,8 @@ const (
 	RecentLabel = "rookery.io/recent-of"
 	// MovedFromAnnotation of a PersistentVolume is the peer of its folder, if a person has moved the volume away from that.
 	MovedFromAnnotation = "rookery.io/moved-from"
+	// ReplacedLabel of the restore point before a single file was restored has its claim's UID.
+	ReplacedLabel = "rookery.io/replaced-of"
 	// SourcePrefix begins the source of a folder's volume in the table of mounts.
 	SourcePrefix = "folder:"
 	// Notice is the file that stands in a directory's place while that is attached and nothing is mounted on it.

@@ -26,6 +26,12 @@ const (
 	Chown  Op = "chown" // sets the owner and the mode of Meta, and leaves the content alone
 	Mkdir  Op = "mkdir"
 	Delete Op = "delete" // a directory has to be empty
+
+	// Summary is Stat for all that is at a path: Size is the total, Modified the newest, and equal versions have one ETag.
+	Summary  Op = "summary"
+	Versions Op = "versions" // the answer is a History
+	Archive  Op = "archive"  // of a snapshot; the content is a tar file
+	Restore  Op = "restore"  // replaces what is at the path by what the snapshot From has there
 )
 
 // Request is an operation on one path.
@@ -35,6 +41,7 @@ type Request struct {
 	Snapshot        bool   // Name is a VolumeSnapshot's
 	Path            string // "": the top directory
 	After           string // List begins after this name
+	From            string // a VolumeSnapshot of the claim
 	// IfMatch is the ETag that the file must have; for Get, until its last byte is read. IfNoneMatch "*": it must not exist.
 	IfMatch, IfNoneMatch string
 
@@ -60,6 +67,7 @@ type File struct {
 	Size int64  `json:"size"`
 	ETag string `json:"etag"`           // changes with every write, and when the volume moves
 	Torn bool   `json:"torn,omitempty"` // the last Put has not completed
+	Kept string `json:"kept,omitempty"` // after Restore, the VolumeSnapshot that has what was replaced
 }
 
 // Regular is the Kind of a file with content.

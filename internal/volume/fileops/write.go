@@ -32,6 +32,10 @@ func Write(dir string, r Request) (File, error) {
 
 // withinQuota runs do without the capabilities by which root exceeds a quota of ext4, and keeps a file setuid.
 func withinQuota(do func() error) error {
+	return without(1<<unix.CAP_SYS_RESOURCE|1<<unix.CAP_FSETID, do)
+}
+
+func without(capabilities uint32, do func() error) error {
 	runtime.LockOSThread() // capabilities are a thread's
 	defer runtime.UnlockOSThread()
 	header, all := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
@@ -39,7 +43,7 @@ func withinQuota(do func() error) error {
 		return fmt.Errorf("read capabilities: %w", err)
 	}
 	fewer := all
-	fewer[0].Effective &^= 1<<unix.CAP_SYS_RESOURCE | 1<<unix.CAP_FSETID
+	fewer[0].Effective &^= capabilities
 	if err := unix.Capset(&header, &fewer[0]); err != nil {
 		return fmt.Errorf("drop capabilities: %w", err)
 	}
