@@ -118,7 +118,27 @@ async function changeFiles(page: Page, namespace: string) {
   await button(page, "Overwrite").click();
   await expect(button(page, "Save")).toBeDisabled();
   await expectNote(namespace, "tuesday");
+  await restoreVersions(page, namespace);
   await page.goto(`#/volume/${namespace}/data`);
+}
+
+/** On a phone, three taps bring the note's earlier version back, and three more the one that this has replaced. */
+async function restoreVersions(page: Page, namespace: string) {
+  await page.setViewportSize({ width: 390, height: 844 });
+  await page.goto(`#/volume/${namespace}/data/files`);
+  for (const text of ["monday", "tuesday"]) {
+    await expect(button(page, "Versions of note")).toBeVisible();
+    await page.screenshot({ path: test.info().outputPath("files.png") });
+    await button(page, "Versions of note").click();
+    const [saved] = await Promise.all([page.waitForEvent("download"), button(dialog(page), /^Download the version/).click(patient)]);
+    expect(await readFile(await saved.path(), "utf8")).toBe(text);
+    await page.screenshot({ path: test.info().outputPath("versions.png") });
+    await button(dialog(page), /^Restore the version/).click();
+    await button(dialog(page), "Restore").click();
+    await expect(dialog(page)).toBeHidden(patient);
+    await expectNote(namespace, text);
+  }
+  await page.setViewportSize({ width: 1280, height: 800 });
 }
 
 test.describe.configure({ timeout: 300_000 });

@@ -121,6 +121,8 @@ export interface Volume {
   name: string;
   /** NAMESPACE/NAME */
   claim?: string;
+  /** PROJECT/SOURCE, if the claim has one. */
+  alias?: string;
   kind: "local" | "replicated";
   bytes: number;
   used?: number;

@@ -1,8 +1,9 @@
 // Volumes and their copies, as all pages show them.
 
 import type { Volume as PodVolume } from "kubernetes-types/core/v1";
-import type { Claim } from "../api/kinds";
+import type { Claim, Stored } from "../api/kinds";
 import type { Volume } from "../api/site";
+import { printable } from "./format";
 
 /**
  * Marks what is on machines that are away or removed. The copy of an idle volume lacks nothing, and so has no age, even on a
@@ -22,6 +23,20 @@ export function withMachines(volume: Volume, machines: readonly { name: string; 
 /** The claim of a pod's volume: NAME, or NAMESPACE/NAME if it is borrowed. See the package internal/objects/claimref. */
 export const claimOf = ({ persistentVolumeClaim, csi }: PodVolume) =>
   (csi?.driver === "claims.rookery.io" ? csi.volumeAttributes?.claim : persistentVolumeClaim?.claimName);
+
+/**
+ * What a claim is called on a page: if its name has a hash, what the Compose file calls it, such as ./data. See the package
+ * internal/objects/alias. It is an editor's text, and no name for a request.
+ */
+export function aliasOf({ metadata: { name, labels, annotations } }: Stored): string {
+  const kind = labels?.["compose.rookery.io/claim"], source = annotations?.["compose.rookery.io/source"];
+  if (!kind || !source || source.length > 200 || !/(^|-)[0-9a-f]{10}$/.test(name)) return name;
+  const bare = ["directory", "file", "copy"].includes(kind) && !/^(\/|\.\.?(\/|$))/.test(source);
+  return printable(bare ? `./${source}` : source);
+}
+
+/** An alias that a peer has sent, without its project. */
+export const inProject = (alias: string | undefined) => alias && printable(alias.slice(alias.indexOf("/") + 1));
 
 /** The other projects that hold a claim until they are down, with or without pods. */
 export const borrowersOf = ({ metadata }: Claim): string[] =>

@@ -5,6 +5,7 @@ import type * as kinds from "../../api/kinds";
 import type { Application } from "../../model/applications";
 import { linkTo } from "../../model/links";
 import { podState } from "../../model/pods";
+import { aliasOf } from "../../model/volumes";
 import type { Item } from "./rank";
 
 const projectLabel = "compose.rookery.io/project";
@@ -13,7 +14,8 @@ const projectLabel = "compose.rookery.io/project";
 export function ofObject(group: Item["group"], object: kinds.Stored, words = ""): Item {
   const { kind = "", metadata: { name, namespace } } = object;
   const href = linkTo({ kind, namespace, name }) ?? "#/objects";
-  return { group, name, namespace, href, detail: kind, words: `${kind}s ${words}` };
+  const shown = aliasOf(object);
+  return { group, name: shown, namespace, href, detail: kind, words: `${kind}s ${words}${shown === name ? "" : ` ${name}`}` };
 }
 
 /** Those at which it is reached from outside. */

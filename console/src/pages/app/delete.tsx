@@ -8,6 +8,7 @@ import { settled } from "../../api/live";
 import { useRights } from "../../api/rights";
 import { ManagedNote } from "../../editor/managed";
 import { go } from "../../frame/place";
+import { aliasOf } from "../../model/volumes";
 import { TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
 import { CheckField } from "../../ui/form";
@@ -23,7 +24,7 @@ const known: kinds.Kind[] = [
 ];
 const kindOf = (object: kinds.Stored) => known.find(({ kind }) => kind === object.kind) ?? kinds.pods;
 const isClaim = ({ kind }: kinds.Stored) => kind === kinds.claims.kind;
-const titleOf = (object: kinds.Stored) => `${isClaim(object) ? "Volume" : object.kind ?? ""} ${object.metadata.name}`;
+const titleOf = (object: kinds.Stored) => (isClaim(object) ? `Volume ${aliasOf(object)}` : `${object.kind ?? ""} ${object.metadata.name}`);
 
 /** Deletes this very object, and not a later one of its name. It is no failure if that is gone already. */
 export async function discard(object: kinds.Stored, dryRun = false): Promise<void> {

@@ -2,6 +2,7 @@
 
 import * as kinds from "../../api/kinds";
 import { useVolumes, type Copy, type Volume } from "../../api/site";
+import { ClaimName } from "../../frame/claim-name";
 import type { Application } from "../../model/applications";
 import { bytes, byText } from "../../model/format";
 import { linkTo } from "../../model/links";
@@ -53,7 +54,9 @@ function VolumeTable({ app }: { app: Application }) {
   return rows.length > 0 && (
     <Card title="Volumes" flush>
       <Table label="Volumes" rows={rows} rowKey={({ name }) => name} empty={null} columns={[
-        { title: "Name", cell: (row) => <Name href={link(row)} sub={pathsOf(app, row.name)}>{row.name}</Name> },
+        { title: "Name", cell: (row) => (
+          <Name href={link(row)} sub={pathsOf(app, row.name)}><ClaimName claim={row.name} namespace={namespace} /></Name>
+        ) },
         { title: "Use", cell: (row) => <Use {...row} /> },
         { title: "Machine", cell: ({ volume }) => <Machine name={volume?.peer} /> },
         { title: "Copies", cell: ({ volume }) => volume && <Copies volume={volume} /> },

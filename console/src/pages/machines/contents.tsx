@@ -9,6 +9,7 @@ import { useVolumes, type Volume } from "../../api/site";
 import { byText, bytes } from "../../model/format";
 import { linkTo } from "../../model/links";
 import { podState, restarts } from "../../model/pods";
+import { inProject } from "../../model/volumes";
 import { ButtonLink } from "../../ui/button";
 import { Ago, Badge, StateMark } from "../../ui/marks";
 import { Await, Empty } from "../../ui/notes";
@@ -68,7 +69,7 @@ export function Volumes({ name }: { name: string }) {
 function Claim({ volume }: { volume: Volume }) {
   const [namespace, name] = volume.claim?.split("/") ?? [];
   if (!name) return <Name sub="no claim">{volume.name}</Name>;
-  return <Name href={linkTo({ kind: "PersistentVolumeClaim", namespace, name })} sub={namespace}>{name}</Name>;
+  return <Name href={linkTo({ kind: "PersistentVolumeClaim", namespace, name })} sub={namespace}>{inProject(volume.alias) ?? name}</Name>;
 }
 
 /** What a machine has of a volume. */

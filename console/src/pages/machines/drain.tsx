@@ -3,6 +3,7 @@
 import { post, read, url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
+import { ClaimName } from "../../frame/claim-name";
 import { go } from "../../frame/place";
 import { count } from "../../model/format";
 import type { State } from "../../model/pods";
@@ -45,7 +46,7 @@ function Remaining({ report: { phase, pods, volumes, warnings } }: { report: Dra
       <Items title={planned ? "Pods" : "Pods still here"} items={gravestFirst(pods.map((pod) => (
         { key: pod.uid, name: `${pod.namespace}/${pod.name}`, state: podFate(pod, phase) })))} />
       <Items title={planned ? "Volumes" : "Volumes still here"} items={gravestFirst(volumes.map((volume) => (
-        { key: volume.name, name: volume.claim ?? volume.name, state: volumeFate(volume, planned) })))} />
+        { key: volume.name, name: <ClaimName claim={volume.claim ?? volume.name} />, state: volumeFate(volume, planned) })))} />
     </>
   );
 }

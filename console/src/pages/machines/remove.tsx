@@ -22,6 +22,7 @@ import { QuorumWarning } from "./outage";
 interface Fate {
   name: string;
   claim?: string;
+  alias?: string;
   fate: "noCopy" | "local" | "failsOver" | "outdated" | "unknown";
   copy?: Copy;
   atRisk: boolean;
@@ -97,7 +98,7 @@ function Removal({ machine: { name, peer }, onClose }: Props) {
       {fates.failure && <Note tone="warn" title="It is not known which volumes are on it">{fates.failure.message}</Note>}
       {fates.value?.length === 0 && <Note tone="good">No volume lives on it.</Note>}
       <Items title="Its volumes"
-        items={(fates.value ?? []).map((v) => ({ key: v.name, name: v.claim ?? v.name, state: stateOf(v) }))} />
+        items={(fates.value ?? []).map((v) => ({ key: v.name, name: v.alias ?? v.claim ?? v.name, state: stateOf(v) }))} />
       <TypedName name={name} value={typed} onValue={setTyped} />
     </Dialog>
   );

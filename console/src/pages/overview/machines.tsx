@@ -117,7 +117,7 @@ function Volumes({ peer, volumes }: { peer: string; volumes: Volume[] }) {
             <li key={volume.name}>
               <Icon size={13} aria-hidden />
               <a class="clip" href={name ? linkTo({ kind: "PersistentVolumeClaim", namespace, name }) : "#/volumes"}>
-                {volume.claim ?? volume.name}
+                {volume.alias ?? volume.claim ?? volume.name}
               </a>
               <span class={wrong ? "warn toned" : "soft"} title={copy?.unknown ?? volume.waits}>
                 {!copy ? (volume.waits ? "waits" : volume.away ? "away" : volume.used ? bytes(volume.used) : "primary")

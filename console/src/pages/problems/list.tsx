@@ -1,6 +1,7 @@
 import { CircleAlert, Info, TriangleAlert } from "lucide-preact";
 import { user } from "../../api/session";
 import type { Problem, Reference } from "../../api/site";
+import { useAlias } from "../../frame/claim-name";
 import { linkTo } from "../../model/links";
 import { byCause, causeOf, severityOf, tones } from "../../model/problems";
 import { Ago, Badge } from "../../ui/marks";
@@ -52,17 +53,23 @@ export const scopeOf = (namespace: string) => (namespace ? ` in ${namespace}` : 
 
 const kindNames: Record<string, string> = { Peer: "Machine", PersistentVolumeClaim: "Volume" };
 
+/** NAME or NAMESPACE/NAME, as the text of a problem has it. */
+function useName({ kind, namespace = "", name }: Reference = { kind: "", name: "" }): string {
+  const alias = useAlias(kind === "PersistentVolumeClaim" ? namespace : "");
+  return namespace ? `${namespace}/${alias(name)}` : name;
+}
+
 export function ObjectLink({ object }: { object: Reference | undefined }) {
+  const name = useName(object);
   if (!object) return null;
-  const { kind, namespace, name } = object;
-  const text = `${kindNames[kind] ?? kind} ${namespace ? `${namespace}/` : ""}${name}`, href = linkTo(object);
+  const text = `${kindNames[object.kind] ?? object.kind} ${name}`, href = linkTo(object);
   return href ? <a class="clip" href={href}>{text}</a> : <span class="clip soft">{text}</span>;
 }
 
 /** A sentence in which the name of its object is a link. If it does not name that, the link follows it. */
 export function Sentence({ text, about }: { text: string; about: Reference | undefined }) {
-  const name = about?.namespace ? `${about.namespace}/${about.name}` : "", href = about && linkTo(about);
-  const at = name ? text.indexOf(` ${name} `) + 1 : 0;
+  const name = useName(about), href = about && linkTo(about);
+  const at = about?.namespace ? text.indexOf(` ${name} `) + 1 : 0;
   if (!href || !at) return <><Prose text={text} /> <ObjectLink object={about} /></>;
   return <><Prose text={text.slice(0, at)} /><a href={href}>{name}</a><Prose text={text.slice(at + name.length)} /></>;
 }

@@ -6,6 +6,7 @@ import { failureOf, pause, post, read, url } from "../../api/client";
 import { pathOf, type Stored } from "../../api/kinds";
 import { refresh } from "../../api/poll";
 import type { Reference } from "../../api/site";
+import { useAlias } from "../../frame/claim-name";
 import { moment } from "../../model/format";
 import { linkTo } from "../../model/links";
 import { openDialog, TypedName } from "../../ui/confirm";
@@ -83,7 +84,7 @@ function Undo({ workload, plain, data, revision, difference, close }: Props) {
   const label = withData ? "Undo with data" : "Undo", disabled = withData && typed.trim() !== workload.name;
   return (
     <Dialog title={`Undo the update of ${workload.name}`} onClose={close} action={{ label, run, danger: withData, disabled }}>
-      {plan && <Effects plan={plan} />}
+      {plan && <Effects plan={plan} namespace={workload.namespace ?? ""} />}
       {to !== undefined && difference(to)}
       {plain && data && !alike && (
         <p class="soft">
@@ -108,7 +109,8 @@ function Undo({ workload, plain, data, revision, difference, close }: Props) {
   );
 }
 
-function Effects({ plan }: { plan: Plan }) {
+function Effects({ plan, namespace }: { plan: Plan; namespace: string }) {
+  const alias = useAlias(namespace);
   return (
     <ul class="problem-effects">
       {plan.workloads.map(({ kind, name, revision, images = [], stopped }) => (
@@ -117,7 +119,7 @@ function Effects({ plan }: { plan: Plan }) {
           {images.map((image, i) => <div key={i}><code>{image}</code></div>)}
         </li>
       ))}
-      {plan.claims?.map(({ name, fate }) => <li key={name}>Volume <strong>{name}</strong> {fates[fate]}</li>)}
+      {plan.claims?.map(({ name, fate }) => <li key={name}>Volume <strong>{alias(name)}</strong> {fates[fate]}</li>)}
       {plan.notes.map((note) => <li key={note}><Prose text={note} /></li>)}
     </ul>
   );

@@ -5,6 +5,7 @@ import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import type { Application } from "../../model/applications";
 import { count } from "../../model/format";
+import { aliasOf } from "../../model/volumes";
 import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
 import { Menu } from "../../ui/menu";
@@ -84,7 +85,7 @@ function askToUpdate({ namespace }: ProjectState, name: string) {
 }
 
 function askToDelete({ namespace, services, claims, stored }: ProjectState, name: string) {
-  const volumes = claims.value?.map((claim) => claim.metadata.name);
+  const volumes = claims.value?.map(aliasOf);
   confirmThen({
     title: `Delete ${name}?`, action: "Delete the project", typed: name, run: () => { begin(namespace, "delete"); },
     body: (

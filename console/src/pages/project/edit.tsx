@@ -4,6 +4,7 @@ import { ArrowLeft, ArrowRight } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { slipIn } from "../../editor/slips";
+import { aliasOf } from "../../model/volumes";
 import { Button } from "../../ui/button";
 import { Form } from "../../ui/form";
 import { Note } from "../../ui/notes";
@@ -70,7 +71,7 @@ function Unused({ files }: { files: Files }) {
 function Reviewed(props: Pick<Props, "draft" | "before" | "action" | "onApply"> & { outcome: Outcome; onBack: () => void }) {
   const { draft, before, outcome: { findings, changes = [] }, action, onBack, onApply } = props;
   const removed = removedServices(changes);
-  const fresh = changes.flatMap(({ before: was, after }) => (!was && after?.kind === "PersistentVolumeClaim" ? after.metadata.name : []));
+  const fresh = changes.flatMap(({ before: was, after }) => (!was && after?.kind === "PersistentVolumeClaim" ? aliasOf(after) : []));
   return (
     <>
       {removed.length > 0 && (

@@ -7,6 +7,7 @@ import { useProblemsOf } from "../../api/site";
 import type { Application } from "../../model/applications";
 import { byText } from "../../model/format";
 import { withoutDigest } from "../../model/images";
+import { aliasOf } from "../../model/volumes";
 import { ButtonLink } from "../../ui/button";
 import { AddressLink, Ago, StateMark } from "../../ui/marks";
 import { Await, Empty } from "../../ui/notes";
@@ -63,10 +64,9 @@ function Volumes({ project: { volumes, namespace } }: { project: ProjectState })
     <Card title="Volumes" flush>
       <Await live={volumes}>
         {(all) => (
-          <Table label="Volumes" rows={all.toSorted((a, b) => byText(a.metadata.name, b.metadata.name))} rowKey={(c) => c.metadata.uid}
+          <Table label="Volumes" rows={all.toSorted((a, b) => byText(aliasOf(a), aliasOf(b)))} rowKey={(c) => c.metadata.uid}
             empty={<Empty title="No volumes">What its services write is lost when they restart.</Empty>} columns={[
-              { title: "Volume", cell: (c) => <Name href={url`#/volume/${namespace}/${c.metadata.name}`}>{c.metadata.name}</Name> },
-              { title: "Compose calls it", cell: (c) => <span class="mono">{c.metadata.annotations?.["compose.rookery.io/source"]}</span> },
+              { title: "Volume", cell: (c) => <Name href={url`#/volume/${namespace}/${c.metadata.name}`}>{aliasOf(c)}</Name> },
               { title: "Age", minor: true, cell: (c) => <Ago bare time={c.metadata.creationTimestamp} /> },
             ]} />
         )}

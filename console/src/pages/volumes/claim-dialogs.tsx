@@ -19,7 +19,7 @@ import { asQuantity, fate, isInUse, makerOf, requestOf, sizeFault, type Holding 
 import { UsedBy } from "./parts";
 import type { ClaimDialog } from "./dialogs";
 
-export const GrowClaim: ClaimDialog = ({ holding: { namespace, name, claim, volume, used }, close }) => {
+export const GrowClaim: ClaimDialog = ({ holding: { namespace, name, alias, claim, volume, used }, close }) => {
   const now = requestOf(claim), manager = makerOf(claim);
   const [text, setText] = useState(asQuantity(2 * now));
   const storage = sizeOf(text.trim()), fault = sizeFault(storage, now);
@@ -28,10 +28,10 @@ export const GrowClaim: ClaimDialog = ({ holding: { namespace, name, claim, volu
     const { resourceVersion } = claim.metadata;
     await merge(kinds.pathOf(kinds.claims, namespace, name),
       { metadata: { resourceVersion }, spec: { resources: { requests: { storage } } } });
-    toast(`${name} grows to ${storage}.`);
+    toast(`${alias} grows to ${storage}.`);
   };
   return (
-    <Dialog title={`Grow ${name}`} onClose={close} action={{ label: "Grow", run, disabled: !!fault }}>
+    <Dialog title={`Grow ${alias}`} onClose={close} action={{ label: "Grow", run, disabled: !!fault }}>
       <p>It has {bytes(now)}{used !== undefined && `, of which ${bytes(used)} are used`}. Its pods keep running.</p>
       <TextField label="New size" value={text} onValue={setText} error={fault} hint="It cannot shrink again." />
       {!!disk && (quantity(storage) ?? 0) > disk && <Note tone="warn">The whole disk of {volume?.peer} has only {bytes(disk)}.</Note>}
@@ -45,28 +45,28 @@ export const DeleteClaim: ClaimDialog = (props) => {
   if (!isInUse(holding)) return <DeleteUnused {...props} />;
   // The API would take the deletion, which cannot be called off, and carry it out when the pod next restarts.
   return (
-    <Dialog title={`${holding.name} is in use`} onClose={close}>
+    <Dialog title={`${holding.alias} is in use`} onClose={close}>
       <p>{cure} <UsedBy holding={holding} /> first. Then the volume can be deleted.</p>
     </Dialog>
   );
 };
 
 const DeleteUnused: ClaimDialog = ({ holding, close }) => {
-  const { namespace, name, claim, used } = holding;
+  const { namespace, name, alias, claim, used } = holding;
   const [typed, setTyped] = useState("");
   const run = async () => {
     await remove(kinds.pathOf(kinds.claims, namespace, name), { preconditions: { uid: claim.metadata.uid } });
-    toast(`${name} is deleted.`);
+    toast(`${alias} is deleted.`);
     if (place.peek().parts[0] === "volume") go("#/volumes");
   };
   const volume = claim.spec?.volumeName, readable = useRights("").may("list", persistentVolumes);
   return (
-    <Dialog title={`Delete ${name}?`} onClose={close}
-      action={{ label: "Delete", run, danger: true, disabled: typed.trim() !== name }}>
+    <Dialog title={`Delete ${alias}?`} onClose={close}
+      action={{ label: "Delete", run, danger: true, disabled: typed.trim() !== alias }}>
       <p>This deletes the claim in the namespace {namespace}{!!used && `, with ${bytes(used)} of files`}.</p>
       {readable && volume ? <FateByPolicy holding={holding} volume={volume} /> : <Fate holding={holding} />}
       <Consequences holding={holding} />
-      <TypedName name={name} value={typed} onValue={setTyped} />
+      <TypedName name={alias} value={typed} onValue={setTyped} />
     </Dialog>
   );
 };

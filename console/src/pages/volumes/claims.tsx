@@ -22,7 +22,7 @@ import { CopyMark, Offer, Use, UsedBy } from "./parts";
 
 export function ClaimList({ namespace }: { namespace: string }) {
   const [filter, setFilter] = useState("");
-  const wanted = (h: Holding) => matches(filter, h.namespace, h.name, h.volume?.peer, claimState(h).text,
+  const wanted = (h: Holding) => matches(filter, h.namespace, h.name, h.alias, h.volume?.peer, claimState(h).text,
     folderOf(h.claim)?.where, ...borrowersOf(h.claim), ...h.applications.map((a) => a.name));
   return (
     <Await live={useHoldings(namespace)}>
@@ -58,10 +58,10 @@ function summary(all: Holding[]): string {
 
 const columns = (namespace: string): Column<Holding>[] => [
   {
-    title: "Claim", sort: (h) => h.name,
+    title: "Claim", sort: (h) => h.alias,
     cell: (h) => {
       const sub = [!namespace && h.namespace, folderOf(h.claim)?.where].filter(Boolean).join(", ");
-      return <Name href={url`#/volume/${h.namespace}/${h.name}`} sub={sub}>{h.name}</Name>;
+      return <Name href={url`#/volume/${h.namespace}/${h.name}`} sub={sub}>{h.alias}</Name>;
     },
   },
   { title: "State", sort: (h) => claimState(h).text, cell: (h) => <StateMark state={claimState(h)} /> },
@@ -83,7 +83,7 @@ function Actions({ holding }: { holding: Holding }) {
   return (
     <>
       <Offer small item={promote} />
-      <Menu small label={`Actions for ${holding.name}`} items={[snapshot, grow, move, remove]} />
+      <Menu small label={`Actions for ${holding.alias}`} items={[snapshot, grow, move, remove]} />
     </>
   );
 }

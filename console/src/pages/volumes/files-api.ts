@@ -68,8 +68,10 @@ export async function put(at: FilePath, body: Blob | string, etag?: string): Pro
 
 const brokenOff = () => { throw new Error("The download broke off: the file or its volume may have changed. Try again."); };
 
-export async function downloadFile(at: FilePath): Promise<void> {
-  download(nameOf(at), await (await ask(routeOf(at))).blob().catch(brokenOff));
+/** Of a snapshot it can be an archive of a folder. */
+export async function downloadFile(at: FilePath, archive = false): Promise<void> {
+  const answer = await ask(routeOf(at) + (archive ? "&op=archive" : ""));
+  download(archive ? `${nameOf(at) || "files"}.tar` : nameOf(at), await answer.blob().catch(brokenOff));
 }
 
 export interface Version {

@@ -8,7 +8,7 @@ import type { Claim } from "../../api/kinds";
 import { refresh, useRepeated } from "../../api/poll";
 import { hold, place } from "../../frame/place";
 import { bytes, byText, count, printable } from "../../model/format";
-import { folderOf, singleFileOf } from "../../model/volumes";
+import { aliasOf, folderOf, singleFileOf } from "../../model/volumes";
 import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen, openDialog } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
@@ -22,6 +22,7 @@ import { OneFile } from "./file";
 import {
   below, claimedFile, downloadFile, list, nameOf, pageOf, put, routeOf, type Entry, type FilePath,
 } from "./files-api";
+import { VersionsButton } from "./versions";
 
 export function Files({ namespace, claim, object }: { namespace: string; claim: string; object?: Claim }) {
   const { query } = place.value, file = query.get("file"), snapshot = query.get("snapshot") ?? "";
@@ -44,7 +45,7 @@ export function Files({ namespace, claim, object }: { namespace: string; claim: 
       )}
       {names.length > 0 && (
         <nav class="crumbs volume-path" aria-label="Path">
-          {[claim, ...names.slice(0, -1)].map((name, i) => (
+          {[object ? aliasOf(object) : claim, ...names.slice(0, -1)].map((name, i) => (
             <Fragment key={i}>
               <a href={pageOf({ ...at, path: names.slice(0, i).join("/") })}>{printable(name)}</a>
               <ChevronRight size={13} aria-hidden />
@@ -69,6 +70,7 @@ function Folder({ at }: { at: FilePath }) {
           <div class="row">
             <Filter label="Filter files" value={filter} onValue={setFilter} />
             {!at.readOnly && <Add at={at} items={items} />}
+            {!at.single && <VersionsButton at={at} />}
             <Button icon={RefreshCw} label="Refresh" onClick={refresh} />
           </div>
           {next && (
@@ -107,6 +109,7 @@ function Entries({ at, rows, none }: { at: FilePath; rows: Entry[]; none: string
         <Button small look="quiet" icon={Download} label={`Download ${shown(e)}`}
           onClick={() => downloadFile(below(at, e.name))} />
       )}
+      <VersionsButton small at={below(at, e.name)} />
       <Menu small label={`Actions for ${shown(e)}`}
         items={[!at.readOnly && { label: "Delete", icon: Trash2, danger: true, run: () => { deleteEntry(at, e); } }]} />
     </>

@@ -22,7 +22,7 @@ export function useHoldings(namespace: string): Live<Holding[]> {
   const measured = new Map(usage.value?.volumes?.map((s) => [`${s.namespace ?? ""}/${s.name}`, s.disk?.now]));
   const value = claims.value.map((claim) => holding(claim, byName.get(claim.spec?.volumeName ?? ""),
     applications.value ?? [], measured.get(`${claim.metadata.namespace ?? ""}/${claim.metadata.name}`) ?? undefined));
-  value.sort((a, b) => byText(a.namespace, b.namespace) || byText(a.name, b.name));
+  value.sort((a, b) => byText(a.namespace, b.namespace) || byText(a.alias, b.alias));
   return { value, failure: claims.failure ?? volumes.failure ?? applications.failure };
 }
 

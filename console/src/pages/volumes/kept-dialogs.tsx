@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { post, remove, url } from "../../api/client";
 import { usePlan } from "../../api/plan";
 import { bytes, moment } from "../../model/format";
+import { inProject } from "../../model/volumes";
 import { confirmThen, openDialog } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
 import { TextField } from "../../ui/form";
@@ -14,15 +15,18 @@ import { Planned, type Closing } from "./dialogs";
 import { restorePoint } from "./restore";
 import type { Kept } from "./types";
 
-export const nameOf = (kept: Kept) => split(kept.claim)[1] || kept.name;
+const claimOf = (kept: Kept) => split(kept.claim)[1] || kept.name;
+
+export const nameOf = (kept: Kept) => inProject(kept.alias) ?? claimOf(kept);
 
 export const asOf = (kept: Kept) => kept.at ?? kept.since;
 
 /** `all` has the data that was kept together with it. */
 export function restoreKept(kept: Kept, all: Kept[]) {
   const [namespace] = split(kept.claim);
-  const claims = [...new Set([kept, ...all.filter(({ id }) => id === kept.id)].map(nameOf))]; // the first is proposed
-  if (namespace && kept.kind !== "snapshot") restorePoint({ point: { namespace, name: `kept/${kept.id}`, claims } });
+  const claims = [...new Set([kept, ...all.filter(({ id }) => id === kept.id)].map(claimOf))]; // the first is proposed
+  const aliases = Object.fromEntries(all.flatMap((k) => (k.alias && k.id === kept.id ? [[claimOf(k), k.alias] as const] : [])));
+  if (namespace && kept.kind !== "snapshot") restorePoint({ point: { namespace, name: `kept/${kept.id}`, claims, aliases } });
   else openDialog((close) => <RestoreUnclaimed kept={kept} close={close} />);
 }
 
@@ -49,7 +53,7 @@ export function discardKept(kept: Kept, group: Kept[]) {
     title: `Discard the kept data of ${nameOf(kept)}?`, action: "Discard", typed: nameOf(kept),
     body: (
       <Note tone="bad" title="This is deleted for good, and cannot be restored">
-        {group.map((k) => `${k.claim || k.name} as of ${moment(asOf(k))}${k.bytes ? ` (${bytes(k.bytes)})` : ""}`)
+        {group.map((k) => `${k.alias ?? (k.claim || k.name)} as of ${moment(asOf(k))}${k.bytes ? ` (${bytes(k.bytes)})` : ""}`)
           .join("\n")}
       </Note>
     ),

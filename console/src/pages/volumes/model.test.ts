@@ -1,7 +1,7 @@
 import { expect, test } from "@playwright/test";
 import type { Claim } from "../../api/kinds";
 import type { Application } from "../../model/applications";
-import { folderOf, withMachines } from "../../model/volumes";
+import { aliasOf, folderOf, withMachines } from "../../model/volumes";
 import { claimState, fate, holding, nameFault, sizeFault, takenAt, type Holding } from "./model";
 import type { Volume } from "./types";
 
@@ -95,4 +95,13 @@ test("the folder of a claim", () => {
   const of = (status: string) => folderOf(claim({ annotations: { "rookery.io/folder": status } }));
   expect(of('{"peer":"h1","path":"/srv","state":"released"}')).toEqual({ where: "h1:/srv", released: true });
   expect(['{"peer":"","path":"/srv","state":"orphaned"}', "null", "{"].map(of)).toEqual([undefined, undefined, undefined]);
+});
+
+test("a claim with a hash is called as in its Compose file", () => {
+  const of = (name: string, kind: string, source: string) =>
+    aliasOf(claim({ name, labels: { "compose.rookery.io/claim": kind }, annotations: { "compose.rookery.io/source": source } }));
+  expect([
+    of("data-a324e8560d", "directory", "data"), of("env-a324e8560d", "file", ".env"), of("m-a324e8560d", "directory", "../m"),
+    of("db-data-a324e8560d", "anonymous", "db:/data"), of("restored", "directory", "data"), of("a-a324e8560d", "file", "a\u202e"),
+  ]).toEqual(["./data", "./.env", "../m", "db:/data", "restored", "./a\\u202e"]);
 });

@@ -6,7 +6,7 @@ import { managerOf } from "../../editor/manager";
 import type { Application } from "../../model/applications";
 import { bytes, quantity } from "../../model/format";
 import type { State } from "../../model/pods";
-import { borrowersOf } from "../../model/volumes";
+import { aliasOf, borrowersOf } from "../../model/volumes";
 import type { Snapshot, Volume } from "./types";
 
 export const scheduleKey = "rookery.io/snapshots";
@@ -17,6 +17,8 @@ const limitKey = "rookery.io/size-limit";
 export interface Holding {
   namespace: string;
   name: string;
+  /** What it is called on a page. */
+  alias: string;
   claim: Claim;
   /** Absent if it has none, or none of Rookery's own. */
   volume?: Volume;
@@ -41,7 +43,7 @@ export function holding(claim: Claim, volume: Volume | undefined, all: Applicati
   const pods = applications.flatMap((a) => a.pods).filter(mounts)
     .map((pod) => ({ name: pod.metadata.name, finished: /^(Succeeded|Failed)$/.test(pod.status?.phase ?? "") }));
   const size = annotations?.[limitKey] === "none" ? 0 : quantity(claim.status?.capacity?.storage) ?? requestOf(claim);
-  return { namespace, name, claim, volume, size, used: volume?.used ?? measured, applications, pods };
+  return { namespace, name, alias: aliasOf(claim), claim, volume, size, used: volume?.used ?? measured, applications, pods };
 }
 
 export const lacksFiles = (volume?: Volume) => !!volume?.importing || !!volume?.restoring;
@@ -140,6 +142,7 @@ export function takenAt({ metadata: { creationTimestamp: asked }, spec, status }
 
 export function originOf({ metadata: { labels = {} } }: Snapshot) {
   if (labels["rookery.io/checkpoint-of"]) return "Checkpoint";
+  if (labels["rookery.io/replaced-of"]) return "Before a file was restored";
   return labels[scheduledLabel] ? "Scheduled" : "Manual";
 }
 

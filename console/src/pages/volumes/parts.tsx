@@ -19,13 +19,13 @@ export function UsedBy({ holding: { applications, claim } }: { holding: Holding 
   return <>{users.map((user, i) => <Fragment key={i}>{i > 0 && ", "}{user}</Fragment>)}</>;
 }
 
-export function Use({ holding: { name, size, used } }: { holding: Holding }) {
+export function Use({ holding: { alias, size, used } }: { holding: Holding }) {
   if (used === undefined) return <span class="soft number">{size ? `– of ${bytes(size)}` : "No limit"}</span>;
   const rest = size ? ` of ${bytes(size)}` : ", no limit";
   return (
     <div class="volume-use">
       <span class="number">{bytes(used)}<span class="soft">{rest}</span></span>
-      {size > 0 && <Meter label={`Use of ${name}`} value={used} max={size} text={bytes(used) + rest} />}
+      {size > 0 && <Meter label={`Use of ${alias}`} value={used} max={size} text={bytes(used) + rest} />}
     </div>
   );
 }

@@ -5,6 +5,7 @@ import { post, url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { usePlan } from "../../api/plan";
 import { useList } from "../../api/watch";
+import { ClaimName, useAlias } from "../../frame/claim-name";
 import { go } from "../../frame/place";
 import { byText, moment } from "../../model/format";
 import { condition } from "../../model/pods";
@@ -28,8 +29,8 @@ async function start(holding: Holding, verb: string, peer: string) {
 }
 
 export const MoveClaim: ClaimDialog = ({ holding, close }) => {
-  const { name, volume } = holding;
-  const nodes = useList(kinds.nodes, "");
+  const { alias: name, volume } = holding;
+  const nodes = useList(kinds.nodes, ""), alias = useAlias(holding.namespace);
   const copied = (peer: string) => volume?.copies?.some((c) => c.peer === peer && c.at) ?? false;
   const targets = (nodes.value ?? [])
     .filter((n) => n.metadata.name !== volume?.peer && !n.spec?.unschedulable && condition(n, "Ready")?.status === "True")
@@ -49,7 +50,7 @@ export const MoveClaim: ClaimDialog = ({ holding, close }) => {
               hint={copied(peer) ? "It has a copy, so only the last changes are sent." : "All files are sent to it."} />
             <Planned plan={plan}>
               {({ claims, pods }) => (
-                <Facts facts={[["Volumes that move", claims.join(", ")],
+                <Facts facts={[["Volumes that move", claims.map(alias).join(", ")],
                   ["Pods that restart", pods.join(", ") || "none"]]} />
               )}
             </Planned>
@@ -61,7 +62,7 @@ export const MoveClaim: ClaimDialog = ({ holding, close }) => {
 };
 
 export const PromoteClaim: ClaimDialog = ({ holding, close }) => {
-  const { name, volume } = holding;
+  const { alias: name, volume } = holding;
   const [peer, setPeer] = useState("");
   const [typed, setTyped] = useState("");
   const plan = usePlan<Promotion>(pathOf(holding, "promote"), { peer });
@@ -90,7 +91,7 @@ function Costs({ promotion: { peer, away, removed, waits = "", unfenced, volumes
       </p>
       {chosen.map(({ peer: on, at }, i) => (
         <p key={i}>
-          <strong>{volumes[i]?.claim}</strong> would fail over to {on},{" "}
+          <strong><ClaimName claim={volumes[i]?.claim ?? ""} /></strong> would fail over to {on},{" "}
           {at ? <>with the changes up to {moment(at)} (<Ago time={at} />).</> : "from a copy of an unknown time."}
         </p>
       ))}

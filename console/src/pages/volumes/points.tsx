@@ -8,6 +8,7 @@ import { usePoll } from "../../api/poll";
 import { useRights } from "../../api/rights";
 import { useScoped } from "../../api/scoped";
 import { moment } from "../../model/format";
+import { inProject } from "../../model/volumes";
 import { ButtonLink } from "../../ui/button";
 import { Ago, Badge } from "../../ui/marks";
 import { Await, Empty, Note, Prose } from "../../ui/notes";
@@ -68,7 +69,8 @@ export function PointsTab(scope: Scope) {
 
 function PointTable({ points, namespace, of }: Scope & { points: Point[] }) {
   const [filter, setFilter] = useState("");
-  const rows = points.filter((p) => matches(filter, p.namespace, p.name, p.reason, moment(p.at), ...p.claims));
+  const claims = (p: Point) => p.claims.map((claim) => inProject(p.aliases?.[claim]) ?? claim);
+  const rows = points.filter((p) => matches(filter, p.namespace, p.name, p.reason, moment(p.at), ...p.claims, ...claims(p)));
   const above = (text: string, sub: string | false) => <>{text}{sub && <p class="soft small">{sub}</p>}</>;
   return (
     <>
@@ -80,7 +82,7 @@ function PointTable({ points, namespace, of }: Scope & { points: Point[] }) {
               cell: (p) => <Name sub={<Ago time={p.at} />}><span class="number">{moment(p.at)}</span></Name> },
             { title: "Kind", sort: (p) => p.kind, cell: (p) => <Badge>{p.kind}</Badge> },
             { title: "Reason", cell: (p) => above(p.reason, split(p.name)[1]) },
-            { title: "Claims", cell: (p) => above(p.claims.join(", "), !namespace && p.namespace) },
+            { title: "Claims", cell: (p) => above(claims(p).join(", "), !namespace && p.namespace) },
             { title: "Place", cell: (p) => p.places?.join(", ") },
             { title: "", cell: (p) => <div class="row end"><FilesButton point={p} /><RestoreButton point={p} of={of} /></div> },
           ]} />

@@ -1,6 +1,7 @@
 // The disks on which the peers keep volumes, and what wears them.
 
 import { usePoll } from "../../api/poll";
+import { ClaimName } from "../../frame/claim-name";
 import { bytes, byText } from "../../model/format";
 import { Await, Note } from "../../ui/notes";
 import { Card } from "../../ui/page";
@@ -47,5 +48,7 @@ export function PoolList() {
 
 function Writers({ by }: { by: Record<string, number> }) {
   const sorted = Object.entries(by).sort(([a, x], [b, y]) => y - x || byText(a, b));
-  return <>{sorted.map(([claim, daily]) => <p key={claim}>{claim} <span class="soft number">{bytes(daily)}</span></p>)}</>;
+  return <>{sorted.map(([claim, daily]) => (
+    <p key={claim}><ClaimName claim={claim} /> <span class="soft number">{bytes(daily)}</span></p>
+  ))}</>;
 }

@@ -22,7 +22,7 @@ import type { Snapshot } from "./types";
 const stamp = (now = new Date(peerTime())) => new Date(now.getTime() - now.getTimezoneOffset() * 60_000)
   .toISOString().slice(0, 19).replace(/[-:]/g, "").replace("T", "-");
 
-export const TakeSnapshot: ClaimDialog = ({ holding: { namespace, name: claim }, close }) => {
+export const TakeSnapshot: ClaimDialog = ({ holding: { namespace, name: claim, alias }, close }) => {
   const [name, setName] = useState(`${claim}-${stamp()}`);
   const fault = nameFault(name);
   const run = async () => {
@@ -33,7 +33,7 @@ export const TakeSnapshot: ClaimDialog = ({ holding: { namespace, name: claim },
     go(url`#/volume/${namespace}/${claim}`);
   };
   return (
-    <Dialog title={`Take a snapshot of ${claim}`} onClose={close}
+    <Dialog title={`Take a snapshot of ${alias}`} onClose={close}
       action={{ label: "Take snapshot", run, disabled: !!fault }}>
       <p>It keeps the files as they are now, until you delete it. Pods keep running: a database starts from it as after
         a power cut.</p>
@@ -42,7 +42,7 @@ export const TakeSnapshot: ClaimDialog = ({ holding: { namespace, name: claim },
   );
 };
 
-export const ScheduleSnapshots: ClaimDialog = ({ holding: { namespace, name, claim }, close }) => {
+export const ScheduleSnapshots: ClaimDialog = ({ holding: { namespace, name, alias, claim }, close }) => {
   const { uid, resourceVersion, annotations } = claim.metadata, before = annotations?.[scheduleKey];
   const [text, setText] = useState(before ?? "1h keep 24, 1d keep 7");
   const [typed, setTyped] = useState("");
@@ -58,8 +58,8 @@ export const ScheduleSnapshots: ClaimDialog = ({ holding: { namespace, name, cla
     await merge(path, body);
   };
   return (
-    <Dialog title={`Schedule snapshots of ${name}`} onClose={close}
-      action={{ label: "Save", run, danger: !!endangered, disabled: endangered !== 0 && typed.trim() !== name }}>
+    <Dialog title={`Schedule snapshots of ${alias}`} onClose={close}
+      action={{ label: "Save", run, danger: !!endangered, disabled: endangered !== 0 && typed.trim() !== alias }}>
       <TextField mono label="Schedule" value={text} onValue={setText} hint={
         <><code>1h keep 24</code> takes one every hour and keeps the newest 24. Periods are in m, h, d or w.
           Without a schedule none is taken, and those that exist stay.</>} />
@@ -69,7 +69,7 @@ export const ScheduleSnapshots: ClaimDialog = ({ holding: { namespace, name, cla
             This volume has {count(endangered, "scheduled snapshot")}. Any that the new schedule does not keep is deleted
             for good.
           </Note>
-          <TypedName name={name} value={typed} onValue={setTyped} />
+          <TypedName name={alias} value={typed} onValue={setTyped} />
         </>
       )}
     </Dialog>

@@ -7,6 +7,7 @@ import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { useList } from "../../api/watch";
+import { ClaimName } from "../../frame/claim-name";
 import { go } from "../../frame/place";
 import { byText } from "../../model/format";
 import { Button, ButtonLink } from "../../ui/button";
@@ -82,7 +83,9 @@ function Snapshots({ namespace, rows, mixed = false, empty }: Props) {
   const claims = useList(kinds.claims, namespace).value;
   const beside = (s: Snapshot) => claims?.filter((c) => c.metadata.namespace === s.metadata.namespace) ?? [];
   const source = (s: Snapshot) => (!claims || beside(s).some((c) => c.metadata.name === sourceOf(s))
-    ? <a href={url`#/volume/${s.metadata.namespace ?? ""}/${sourceOf(s) ?? ""}`}>{sourceOf(s)}</a>
+    ? <a href={url`#/volume/${s.metadata.namespace ?? ""}/${sourceOf(s) ?? ""}`}>
+        <ClaimName claim={sourceOf(s) ?? ""} namespace={s.metadata.namespace} />
+      </a>
     : sourceOf(s) && <>{sourceOf(s)} <span class="soft">(deleted)</span></>);
   const sub = (s: Snapshot) => (namespace ? originOf(s) : `${s.metadata.namespace ?? ""} · ${originOf(s)}`);
   return (

@@ -24,6 +24,8 @@ export interface Kept {
   id: string;
   /** NAMESPACE/NAME; empty if that is not known. */
   claim: string;
+  /** PROJECT/SOURCE, if the claim has one. */
+  alias?: string;
   name: string;
   kind: "local" | "replicated" | "snapshot";
   reason: string;
@@ -44,6 +46,8 @@ export interface Point {
   reason: string;
   places: string[] | null;
   claims: string[];
+  /** By claim, also for a deleted one. */
+  aliases?: Record<string, string>;
 }
 
 export interface Points {

@@ -62,13 +62,13 @@ export function Volume({ parts: [namespace = "", name = "", tab] }: PageProps) {
 }
 
 function Header({ holding }: { holding: Holding }) {
-  const { namespace, name, volume } = holding, { text, tone } = claimState(holding);
+  const { namespace, alias, volume } = holding, { text, tone } = claimState(holding);
   const { snapshot, grow, move, remove } = useActions(holding);
   const actions = (
     <><Offer item={snapshot} /><Offer item={grow} /><Offer item={move} /><Menu label="More actions" items={[remove]} /></>
   );
   return (
-    <PageHeader title={name} above={above} badges={<Badge tone={tone}>{text}</Badge>} actions={actions}>
+    <PageHeader title={alias} above={above} badges={<Badge tone={tone}>{text}</Badge>} actions={actions}>
       {volume ? `A ${volume.kind} volume` : "A claim"} in {namespace}
     </PageHeader>
   );
@@ -164,6 +164,7 @@ function About({ holding }: { holding: Holding }) {
         ["Use", <Use holding={holding} />],
         ["Path", folderOf(claim)?.where],
         ["Used by", applications.length + borrowersOf(claim).length > 0 ? <UsedBy holding={holding} /> : "nothing"],
+        ["Claim", holding.alias === name ? undefined : name],
         ["Class", storageClassName],
         ["Made from", dataSource && `${dataSource.kind} ${dataSource.name}`],
         ["Comes from", makerOf(claim)],
