@@ -74,8 +74,6 @@ func (r resolver) resolve(arg string) (none alias.Match, _ error) {
 
 func (r resolver) flag() string { return r.command.Flag("namespace").Value.String() }
 
-func (r resolver) context() context.Context { return cmp.Or(r.command.Context(), context.Background()) }
-
 // name resolves [PROJECT/]NAME[/PATH]. Without a project, the context's namespace goes before the working directory's.
 func (r resolver) name(arg string) (none alias.Match, _ error) {
 	first, ref, qualified := strings.Cut(arg, "/")
@@ -116,7 +114,7 @@ func (r resolver) bare(ref string) (alias.Match, error) {
 		}
 	}
 	if dir := projectDirectory(); dir != "" {
-		namespace, unread := projectNamespace(r.context(), dir)
+		namespace, unread := projectNamespace(r.command.Context(), dir)
 		if unread != nil {
 			return m, errors.Join(err, unread)
 		}
@@ -130,7 +128,7 @@ type unknownClaim struct{ error }
 
 // in resolves the first of some spellings that a namespace knows.
 func (r resolver) in(namespace string, refs ...string) (none alias.Match, _ error) {
-	all, err := r.list(r.context(), namespace)
+	all, err := r.list(r.command.Context(), namespace)
 	if err != nil && !alias.IsPath(refs[0]) && !strings.Contains(refs[0], "/") {
 		return alias.Match{Claim: alias.Claim{Namespace: namespace, Name: refs[0]}}, nil
 	} else if err != nil {

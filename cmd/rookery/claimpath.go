@@ -24,14 +24,14 @@ func (r resolver) path(arg string) (none alias.Match, _ error) {
 	if err != nil {
 		return none, err
 	}
-	folders, unasked := folder.Machine(dataDir()).List(r.context())
+	folders, unasked := folder.Machine(dataDir()).List(r.command.Context())
 	if e, sub, err := folderAt(folders, path, r.flag()); !errors.Is(err, errNoFolder) {
 		return alias.Match{Claim: alias.Claim{Namespace: e.Namespace, Name: e.Claim, Folder: e.Path}, Path: sub}, err
 	}
 	namespace, dir, relative := r.flag(), projectDirectory(), arg
 	if dir != "" {
 		if relative, err = filepath.Rel(dir, path); err == nil && namespace == "" {
-			namespace, err = projectNamespace(r.context(), dir)
+			namespace, err = projectNamespace(r.command.Context(), dir)
 		}
 	}
 	switch {

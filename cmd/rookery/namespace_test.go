@@ -32,6 +32,7 @@ func TestNamespacedArgument(t *testing.T) {
 		{"", "a/b/data", "is not a claim"},
 	} {
 		c := &cobra.Command{}
+		c.SetContext(t.Context())
 		c.Flags().String("namespace", tt.flag, "")
 		namespace, name, err := claimArgument(c, tt.arg)
 		if got := namespace + "/" + name; err == nil && got != tt.want || err != nil && !strings.Contains(err.Error(), tt.want) {
@@ -88,6 +89,7 @@ func TestResolver(t *testing.T) {
 		{"", "my-wiki/./dta", "It has:\n  my-wiki/./data (app)"},
 	} {
 		c := &cobra.Command{}
+		c.SetContext(t.Context())
 		c.Flags().String("namespace", tt.flag, "")
 		if m, err := (resolver{c, list}).resolve(tt.arg); !strings.Contains(fmt.Sprintln(m.Key(), m.Path, err), tt.want) {
 			t.Errorf("-n %q %s: %+v, %v; want %s", tt.flag, tt.arg, m, err, tt.want)
