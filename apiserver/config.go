@@ -53,6 +53,8 @@ type Config struct {
 	ConsolePath string
 	// ConsolePeers are the peers that serve that page, this one too. It must not block. nil: none is known.
 	ConsolePeers func() []ConsolePeer
+	// SiteAddresses are where that page and the API answer whichever peers are up. As ConsolePeers.
+	SiteAddresses func() []netip.AddrPort
 	// Leader names the leader, or is "" while this peer knows none. It must not block. nil: there always is one.
 	Leader func() string
 	// Faulty tells whether this peer has a fault by which it may lack the cluster's state. It must not block. nil: never.

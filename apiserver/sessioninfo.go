@@ -48,6 +48,8 @@ type SessionInfo struct {
 	// Peer is the one that answers, and Peers are the others.
 	Peer  string        `json:"peer"`
 	Peers []SessionPeer `json:"peers"`
+	// Site is the URL of the console at the site's address; empty: it has none.
+	Site string `json:"site,omitempty"`
 	// NoLeader says that this peer knows none: for the moment of an election, or because it has no quorum.
 	NoLeader bool `json:"noLeader,omitempty"`
 	// NoUsers tells an administrator that there is neither a local user nor an OIDC issuer.
@@ -78,6 +80,11 @@ func (s *Server) describeSession(r *http.Request, u user.Info) (SessionInfo, err
 		case len(p.Addresses) > 0:
 			at := url.URL{Scheme: "https", Host: addressFor(r.RemoteAddr, p.Addresses).String(), Path: s.cfg.ConsolePath}
 			info.Peers = append(info.Peers, SessionPeer{Name: p.Name, URL: at.String(), Alive: p.Alive})
+		}
+	}
+	if s.cfg.SiteAddresses != nil {
+		if site := s.cfg.SiteAddresses(); len(site) > 0 {
+			info.Site = (&url.URL{Scheme: "https", Host: addressFor(r.RemoteAddr, site).String(), Path: s.cfg.ConsolePath}).String()
 		}
 	}
 	if info.Admin && s.issuer == nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
 )
 
 // State is what gossip knows of a peer.
@@ -63,6 +64,8 @@ type Member struct {
 	Full bool
 	// Fault is what it says that it cannot do; of one that is dead, what it said last.
 	Fault fitness.Fault
+	// Claims are those to the site's address; of one that is dead, its last.
+	Claims sitewire.Claims
 	// Index is the Raft index that it had applied at its last answer, 0 if unknown.
 	Index uint64
 	Self  bool
@@ -106,7 +109,8 @@ type meta struct {
 	// of a machine whose clock begins anew each time.
 	WGStarted int64 `json:"wt,omitempty"`
 
-	Fault fitness.Fault `json:"x,omitzero"`
+	Fault  fitness.Fault   `json:"x,omitzero"`
+	Claims sitewire.Claims `json:"s,omitzero"`
 }
 
 func (m meta) encode(limit int) ([]byte, error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
+	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
 )
 
 // MembersConfig is what [Members] needs.
@@ -74,6 +75,7 @@ type Members struct {
 	hidden  bool
 	full    bool // the disk, nearly
 	fault   fitness.Fault
+	claims  sitewire.Claims
 	// wgStarted is in nanoseconds of Unix time, 0: not known.
 	wgStarted int64
 	leaving   bool
@@ -270,6 +272,16 @@ func (m *Members) SetFault(f fitness.Fault) {
 	}
 }
 
+// SetClaims tells the others this peer's claims to the site's address. It does not wait until they have heard.
+func (m *Members) SetClaims(claims sitewire.Claims) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.list != nil && m.claims != claims {
+		go m.tell(m.list)
+	}
+	m.claims = claims
+}
+
 // tell sends the others our meta anew.
 func (m *Members) tell(list *memberlist.Memberlist) {
 	for before := m.meta(); ; {
@@ -312,7 +324,7 @@ func (m *Members) meta() meta {
 	defer m.mu.Unlock()
 	return meta{V: metaVersion, Port: m.cfg.Port, Version: m.cfg.Version, Witness: m.cfg.Witness, Leaving: m.leaving, Hidden: m.hidden, Full: m.full,
 		WGPort: m.cfg.WireGuardPort, WGKey: m.cfg.WireGuardKey, Key: m.cfg.Fingerprint, Started: m.started.Unix(), WGStarted: m.wgStarted,
-		Fault: m.fault}
+		Fault: m.fault, Claims: m.claims}
 }
 
 // Snapshot returns every peer that was ever met or is known from disk or the

@@ -124,6 +124,9 @@ type Config struct {
 	GatewayClass GatewayClass
 	// LoadBalancerAddresses are given to Services of type LoadBalancer. Empty: none gets one.
 	LoadBalancerAddresses []AddressRange
+	// SiteAddresses are those at which published ports answer, and ReservedAddresses those that no Service gets.
+	// Members tells that they answer anew. nil: there are none.
+	SiteAddresses, ReservedAddresses func() []netip.Addr
 	// Logger is required.
 	Logger *slog.Logger
 }

@@ -236,7 +236,9 @@ func runLoadBalancer(ctx context.Context, e *env) error {
 	defer stopEvents()
 	b := balancer{env: e, events: events, said: map[string]string{}}
 	b.shares = sharing.By(namespaces.Lister())
-	e.loop(ctx, w, nil, rareTick, func(ctx context.Context) error {
+	members, cancel := e.cfg.Members.Subscribe()
+	defer cancel()
+	e.loop(ctx, w, members, rareTick, func(ctx context.Context) error {
 		services, err := informer.Lister().List(labels.Everything())
 		if err != nil {
 			return fmt.Errorf("list services: %w", err)
@@ -245,7 +247,13 @@ func runLoadBalancer(ctx context.Context, e *env) error {
 		if err != nil {
 			return fmt.Errorf("list nodes: %w", err)
 		}
-		return b.reconcile(ctx, services, withoutPeers(e.cfg.LoadBalancerAddresses, machines))
+		pool := withoutPeers(e.cfg.LoadBalancerAddresses, machines)
+		if e.cfg.ReservedAddresses != nil {
+			for _, addr := range e.cfg.ReservedAddresses() {
+				pool = without(pool, addr)
+			}
+		}
+		return b.reconcile(ctx, services, pool)
 	})
 	return nil
 }

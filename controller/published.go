@@ -17,8 +17,8 @@ import (
 	"github.com/rundigitalplatform/rookery/published"
 )
 
-// runPublished lists the peers in the status of Services with published ports, for people and for DNS. The ports do not
-// wait for it: each peer opens them by the Service's spec.
+// runPublished lists the site's addresses, or else the peers', in the status of Services with published ports, for
+// people and for DNS. The ports do not wait for it: each peer opens them by the Service's spec.
 func runPublished(ctx context.Context, e *env) error {
 	services, nodes := e.Core().V1().Services(), e.Core().V1().Nodes()
 	w := newWaker()
@@ -28,16 +28,22 @@ func runPublished(ctx context.Context, e *env) error {
 	if err := e.synced(ctx, services.Informer(), nodes.Informer()); err != nil {
 		return err
 	}
-	e.loop(ctx, w, nil, rareTick, func(ctx context.Context) error {
+	members, cancel := e.cfg.Members.Subscribe()
+	defer cancel()
+	e.loop(ctx, w, members, rareTick, func(ctx context.Context) error {
 		all, err1 := services.Lister().List(labels.Everything())
 		peers, err2 := nodes.Lister().List(labels.Everything())
 		if err := errors.Join(err1, err2); err != nil {
 			return fmt.Errorf("list services and nodes: %w", err)
 		}
+		var site []netip.Addr
+		if e.cfg.SiteAddresses != nil {
+			site = e.cfg.SiteAddresses()
+		}
 		var errs []error
 		for _, s := range all {
 			if published.Is(s) && s.DeletionTimestamp == nil {
-				errs = append(errs, e.writePublished(ctx, s, publishedAt(s, peers)))
+				errs = append(errs, e.writePublished(ctx, s, publishedAt(s, peers, site...)))
 			}
 		}
 		return errors.Join(errs...)
@@ -59,7 +65,7 @@ func (e *env) writePublished(ctx context.Context, s *corev1.Service, want []core
 }
 
 // publishedAt is where the Service's ports answer. The mode Proxy says that these addresses are not its own.
-func publishedAt(s *corev1.Service, nodes []*corev1.Node) (all []corev1.LoadBalancerIngress) {
+func publishedAt(s *corev1.Service, nodes []*corev1.Node, site ...netip.Addr) (all []corev1.LoadBalancerIngress) {
 	ports, err := published.Of(s)
 	if err != nil || len(ports) == 0 {
 		return nil
@@ -74,6 +80,17 @@ func publishedAt(s *corev1.Service, nodes []*corev1.Node) (all []corev1.LoadBala
 	case !ports[0].Everywhere():
 		return []corev1.LoadBalancerIngress{at(only)}
 	}
+	fits := func(a netip.Addr) bool {
+		return slices.Contains(s.Spec.IPFamilies, familyOf(a)) && (!only.IsValid() || only.Is4() == a.Is4())
+	}
+	for _, a := range site { // with the policy Local, its holder may have no pod
+		if fits(a) && s.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
+			all = append(all, at(a))
+		}
+	}
+	if len(all) > 0 {
+		return all
+	}
 	slices.SortFunc(nodes, func(a, b *corev1.Node) int { return cmp.Compare(a.Name, b.Name) })
 	for _, node := range nodes {
 		unreachable := func(c corev1.NodeCondition) bool {
@@ -81,8 +98,8 @@ func publishedAt(s *corev1.Service, nodes []*corev1.Node) (all []corev1.LoadBala
 		}
 		for _, address := range node.Status.Addresses {
 			a, err := netip.ParseAddr(address.Address)
-			if err == nil && address.Type == corev1.NodeInternalIP && slices.Contains(s.Spec.IPFamilies, familyOf(a)) &&
-				(!only.IsValid() || only.Is4() == a.Is4()) && !slices.ContainsFunc(node.Status.Conditions, unreachable) {
+			if err == nil && address.Type == corev1.NodeInternalIP && fits(a) &&
+				!slices.ContainsFunc(node.Status.Conditions, unreachable) {
 				all = append(all, at(a))
 			}
 		}

@@ -37,6 +37,9 @@ type LAN struct {
 	Rate int
 	// Peers are the machines that forward node ports. Required with Zone; concurrent, must not block.
 	Peers func() []Peer
+	// Site gives the site's addresses, which stand for the console and for this server if there are any. As Peers, but it
+	// may be nil.
+	Site func() []netip.Addr
 }
 
 // Peer is a machine of the cluster as the LAN sees it.
@@ -127,10 +130,13 @@ func (z *lanZone) forward(q dns.Question, name string) (r reply, exists bool) {
 	return r, exists || z.source.IngressBelow(strings.TrimSuffix(name, ".")) || name == "dns."+z.Zone
 }
 
-// machines finds PEER.ZONE, and console.ZONE, which is every peer that can be reached.
+// machines finds PEER.ZONE, and console.ZONE, which is the site, or else every peer that can be reached.
 func (z *lanZone) machines(labels []string) (ips []netip.Addr) {
 	if len(labels) != 1 {
 		return nil
+	}
+	if labels[0] == "console" && len(z.site()) > 0 {
+		return z.site()
 	}
 	for _, p := range z.Peers() {
 		if p.Name == labels[0] {
@@ -143,10 +149,20 @@ func (z *lanZone) machines(labels []string) (ips []netip.Addr) {
 	return ips
 }
 
+func (z *lanZone) site() []netip.Addr {
+	if z.Site == nil {
+		return nil
+	}
+	return z.Site()
+}
+
 // listening are the addresses at which the LAN reaches this server.
 func (z *lanZone) listening() (ips []netip.Addr) {
 	if z.Listen == nil {
 		return nil
+	}
+	if site := z.site(); len(site) > 0 {
+		return site
 	}
 	for _, a := range z.Listen() {
 		ips = append(ips, a.Addr())

@@ -2,12 +2,13 @@ package ingress
 
 import (
 	"crypto/tls"
-	"net"
 	"net/netip"
 	"strings"
 	"sync"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/dialled"
 )
 
 // certificates are those that clients are shown.
@@ -79,10 +80,8 @@ func (c *certificates) wildcard(t *table, name string) (*tls.Certificate, error)
 
 // nameless is for clients without a name, or with one that no rule has. The caller holds mu.
 func (c *certificates) nameless(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	if tcp, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok {
-		if ip := tcp.AddrPort().Addr().Unmap().WithZone(""); ip.IsValid() && c.ours.admits(ip.String(), byAddress) {
-			return c.ours.get(ip.String(), byAddress, nil, []netip.Addr{ip})
-		}
+	if ip := dialled.Addr(hello.Conn); ip.IsValid() && c.ours.admits(ip.String(), byAddress) {
+		return c.ours.get(ip.String(), byAddress, nil, []netip.Addr{ip})
 	}
 	return c.ours.get("", byRule, nil, nil)
 }

@@ -67,6 +67,12 @@ type Config struct {
 	// one calls ReleasePorts when it has opened its own. Both nil: clients are refused in between.
 	HoldPorts    func(ctx context.Context, ports []uint16) error
 	ReleasePorts func(ctx context.Context) error
+	// Listening is told which of HTTP and HTTPS are open, once each has been tried, and again whenever that may have
+	// changed. It must not block, and may be nil.
+	Listening func(ports []uint16)
+	// SiteAddresses stand in the status of Ingresses in place of the peers', if there are any. Changed tells that it
+	// answers anew. It may be nil.
+	SiteAddresses func() []netip.Addr
 	// BalancerClass is the load balancer's that gives each Gateway an address of its own; "": they all have the peers'.
 	BalancerClass string
 	// Hidden says that a node cannot be dialled from outside (NAT, a firewall). nil means that all can.

@@ -26,6 +26,9 @@ type conn struct {
 	mute  bool // nothing more is written: the connection is somebody else's
 }
 
+// NetConn is the connection that c wraps.
+func (c *conn) NetConn() net.Conn { return c.Conn }
+
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
@@ -57,6 +60,9 @@ type replayed struct {
 	net.Conn
 	begin []byte
 }
+
+// NetConn is the connection that r wraps.
+func (r *replayed) NetConn() net.Conn { return r.Conn }
 
 // Read implements net.Conn.
 func (r *replayed) Read(b []byte) (int, error) {

@@ -205,7 +205,17 @@ func (p *Proxy) sync(ctx context.Context, _ bool) error {
 	if serves {
 		p.ports.set(p.open, p.wanted(len(all) > 0 || p.gateways.any() && p.cfg.BalancerClass == ""))
 	}
+	if p.cfg.Listening != nil && p.triedAll() {
+		p.cfg.Listening(p.sharedPorts())
+	}
 	return errors.Join(p.release(ctx), p.publish(ctx))
+}
+
+// sharedPorts are those of HTTP and HTTPS that are open.
+func (p *Proxy) sharedPorts() []uint16 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.DeleteFunc([]uint16{p.cfg.HTTP, p.cfg.HTTPS}, func(port uint16) bool { return !p.listening[port] })
 }
 
 func (p *Proxy) kick() { p.loop.Changed(pace) }
@@ -322,13 +332,11 @@ func (p *Proxy) opened(port uint16, open bool) {
 
 // publish says on this peer's Node which ports are open, for the leader to tell the world.
 func (p *Proxy) publish(ctx context.Context) error {
-	p.mu.Lock()
 	shared, own := []string{}, []string{}
-	for _, port := range []uint16{p.cfg.HTTP, p.cfg.HTTPS} {
-		if p.listening[port] {
-			shared = append(shared, strconv.Itoa(int(port)))
-		}
+	for _, port := range p.sharedPorts() {
+		shared = append(shared, strconv.Itoa(int(port)))
 	}
+	p.mu.Lock()
 	for _, port := range slices.Sorted(maps.Keys(p.listening)) {
 		if p.listening[port] && port != p.cfg.HTTP && port != p.cfg.HTTPS {
 			own = append(own, strconv.Itoa(int(port)))

@@ -243,7 +243,7 @@ func (s *status) nobodyServes(peers int) bool {
 	return time.Since(s.nobody) >= nobodyFor
 }
 
-// addresses are those of the peers that serve Ingresses, without hidden ones if there are others.
+// addresses are the site's, else those of the peers that serve Ingresses, without hidden ones if there are others.
 func (s *status) addresses(nodes []*corev1.Node) (out []networkingv1.IngressLoadBalancerIngress) {
 	var hidden []networkingv1.IngressLoadBalancerIngress
 	for _, n := range nodes {
@@ -262,6 +262,15 @@ func (s *status) addresses(nodes []*corev1.Node) (out []networkingv1.IngressLoad
 	}
 	if len(out) == 0 {
 		out = hidden
+	}
+	if len(out) > 0 && s.cfg.SiteAddresses != nil {
+		var site []networkingv1.IngressLoadBalancerIngress
+		for _, addr := range s.cfg.SiteAddresses() {
+			site = append(site, networkingv1.IngressLoadBalancerIngress{IP: addr.String()})
+		}
+		if len(site) > 0 {
+			return site
+		}
 	}
 	slices.SortFunc(out, func(a, b networkingv1.IngressLoadBalancerIngress) int { return strings.Compare(a.IP, b.IP) })
 	return out

@@ -45,6 +45,7 @@ type Config struct {
 	Rebalance    time.Duration             // how long a peer is steady before it gets its share of the pods; 0: never
 	CopyLimit    int64                     // bytes a second that go into copies of volumes; 0: no limit
 	LoadBalancer []controller.AddressRange // of the LAN, for Services; may be empty
+	SiteAddress  []netip.Addr              // at most one of each IP family; may be empty
 	Pods         Pods
 	DNS          dnsserver.Config // as far as it is set; so Ingress
 	LANNames     bool             // the LAN is answered names

@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/ingress/lanca"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
+	"github.com/rundigitalplatform/rookery/peer/internal/siteaddress"
 	"github.com/rundigitalplatform/rookery/peer/internal/switchoff"
 	"github.com/rundigitalplatform/rookery/peer/remote"
 	"github.com/rundigitalplatform/rookery/peer/roster"
@@ -39,6 +40,7 @@ type ground struct {
 	addresses *addresses.Book
 	remote    *remote.Peers
 	roster    *roster.Roster
+	site      *siteaddress.Keeper
 }
 
 // composeStore opens the peer port, the store and the keys of Secrets. The store reaches peers through the port, the
@@ -127,6 +129,7 @@ func (p *Peer) composeGossip() (err error) {
 		Records: p.registry, Gossip: p.members, Raft: p.store, Port: p.port,
 		Meeting: p.keepers.Meeting, Alive: p.live.Alive, Restarting: p.live.Restarting, Addresses: p.addresses.Of, Log: p.log,
 	})
+	p.site = newSiteAddress(p)
 	return nil
 }
 

@@ -92,6 +92,7 @@ func (p *Peer) controllerConfig(grants *fence.Grants) controller.Config {
 		RootCA: p.id.CAPEM(), CAFile: ca, CAKeyFile: key,
 		Tokens: tokens.Generator(serviceaccount.LegacyIssuer), TokenSigned: tokens.Signed,
 		LoadBalancerAddresses: p.cfg.LoadBalancer, RebalanceAfter: p.cfg.Rebalance,
+		SiteAddresses: p.site.InUse, ReservedAddresses: p.site.Reserved,
 		Definitions: []controller.Definition{
 			{Name: delivery.Resource().GroupResource().String(), Serial: delivery.DefinitionSerial, YAML: delivery.Definition},
 			{Name: checkpoint.Resource().GroupResource().String(), Serial: checkpoint.DefinitionSerial, YAML: checkpoint.Definition},

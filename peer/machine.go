@@ -252,7 +252,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 	p.authorities.OnChange(p.agent.RenewTokens) // those of pods are to end with the CA before
 	p.shutdown = shutdown.New(shutdown.Config{
 		Departed: func(ctx context.Context) { p.volumes.Binder.Depart(ctx, p.shutdown.PowersOff()) },
-		Self:     self.Name, Copies: p.volumes.Copier, Log: p.log,
+		Self:     self.Name, Copies: p.volumes.Copier, Log: p.log, SetStopping: p.site.SetStopping,
 		MachineStops: cfg.MachineStops, EndPods: cfg.EndPods, Stopped: cfg.Stopped,
 		Pods: departure.New(departure.Config{
 			Name: self.Name, Client: p.volumes.Client, Informers: p.api.Informers(), Agent: p.agent.Agent,

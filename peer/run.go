@@ -146,6 +146,7 @@ func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 		return nil
 	}
 	p.serving.Store(true)
+	p.live.Wake() // it may hold the site's address now
 	g.start("operations", func(ctx context.Context) error { return p.operations.follow(ctx, p.id.Name()) })
 
 	// Problems are judged by the informers, which are complete only now.

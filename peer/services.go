@@ -71,7 +71,7 @@ func (p *Peer) composeServices() error {
 	proxy.Changed = p.live.Subscribe() // for as long as the daemon runs
 	proxy.Issue, proxy.Issued, proxy.Metrics = p.lanCA.Issue, p.lanCA.Issued, ingress.NewMetrics()
 	proxy.HasGateways = func() bool { return p.api.Used(gw.Resource("gateways")) }
-	proxy.ReleasePorts = network.ReleasePorts
+	proxy.ReleasePorts, proxy.Listening = network.ReleasePorts, p.site.SetIngress
 	proxy.HoldPorts = func(ctx context.Context, ports []uint16) error {
 		if !p.shutdown.LeavesPods() { // clients are to try another peer at once
 			return nil
@@ -89,6 +89,7 @@ func (p *Peer) composeServices() error {
 		Rules: p.network, Section: network.ServicesSection, Families: selves(), Log: log,
 		Publishing: services.Publishing{
 			Own: p.network.Own(), Yielded: []uint16{proxy.HTTP, proxy.HTTPS}, Prepare: p.network.SetPublishing,
+			Site: p.site.Rules, SiteWritten: p.site.Written,
 		},
 	})
 	p.netcheck = netcheck.New(netcheck.Config{
@@ -98,8 +99,8 @@ func (p *Peer) composeServices() error {
 	})
 	p.refusals = newRefusals(settings, inf.Core().V1().Pods().Lister(), log)
 	legacyregistry.Registerer().MustRegister(proxy.Metrics, p.policies, p.refusals)
-	if len(p.cfg.LoadBalancer) > 0 {
-		p.announcer = p.newAnnouncer(p.cfg.LoadBalancer)
+	if len(p.cfg.LoadBalancer)+len(p.cfg.SiteAddress) > 0 {
+		p.announcer = p.newAnnouncer()
 		p.network.SetAnnouncer(p.announcer)
 	}
 	return nil
@@ -113,7 +114,7 @@ func (p *Peer) newDNS(source *dnsserver.Kube) (*dnsserver.Server, error) {
 		cfg.Networks = append(cfg.Networks, r.PodCIDR, r.ServiceCIDR)
 	}
 	cfg.Source, cfg.Alive, cfg.Peers, cfg.LAN.Peers = source, p.live.Pods().Alive, p.addresses.Of, p.roster.Balancers
-	cfg.Reached = p.prober.Reaches
+	cfg.Reached, cfg.LAN.Site = p.prober.Reaches, p.site.InUse
 	cfg.Pods = dnsserver.Pods{Kube: source, At: p.network.PodAt, Remote: p.network.Remote, Dial: p.network.DialFrom}
 	cfg.AwaitSource = 30 * time.Second // after that, names outside the cluster are better than none
 	cfg.Logger = p.log.With("component", "dnsserver")
@@ -132,6 +133,7 @@ func (p *Peer) ingressConfig() (ingress.Config, error) {
 	cfg.Node, cfg.Informers, cfg.StartInformers = p.id.Name(), p.api.Informers(), p.api.StartInformers
 	cfg.Faults, cfg.Alive, cfg.Logger = &p.faults, p.live.Pods().Alive, p.log.With("component", "ingress")
 	cfg.Domain, cfg.Networks = p.id.Settings().Domain, p.id.Settings().Networks()
+	cfg.SiteAddresses = p.site.InUse
 	cfg.AwaitGateway = func(ctx context.Context) error { return p.api.AwaitObject(ctx, gw.GroupName+"/gateways") }
 	cfg.Objects = func() (dynamic.Interface, error) {
 		return dynamic.NewForConfig(configFor(p.api, "ingress"))
@@ -155,27 +157,37 @@ func newRefusals(settings identity.Settings, pods corelisters.PodLister, log *sl
 	return refused.New(cfg)
 }
 
-// newAnnouncer answers on the LAN for the addresses of pool.
-func (p *Peer) newAnnouncer(pool []controller.AddressRange) *announce.Announcer {
-	inf := p.api.Informers()
+// newAnnouncer answers on the LAN for the addresses of Services and of the site.
+func (p *Peer) newAnnouncer() *announce.Announcer {
+	inf, pool := p.api.Informers(), slices.Clone(p.cfg.LoadBalancer)
+	for _, a := range p.cfg.SiteAddress {
+		pool = append(pool, controller.AddressRange{First: a, Last: a})
+	}
 	var families []knftables.Family
 	for _, r := range pool {
 		if f := nft.FamilyOf(r.First); !slices.Contains(families, f) {
 			families = append(families, f)
 		}
 	}
-	return announce.New(announce.Config{
+	cfg := announce.Config{
 		Services: inf.Core().V1().Services(), Slices: inf.Discovery().V1().EndpointSlices(),
 		Nodes: inf.Core().V1().Nodes(), Client: p.client.CoreV1().Nodes(), Families: families,
 		Self: p.id.Name(), Address: p.addresses.Advertised, Peers: p.roster.Announcers, Changed: p.live.Subscribe(),
-		Ours: func(a netip.Addr) bool {
-			return slices.ContainsFunc(pool, func(r controller.AddressRange) bool { return r.Contains(a) })
-		},
 		Overlaps: func(n netip.Prefix) bool {
 			return slices.ContainsFunc(pool, func(r controller.AddressRange) bool {
 				return n.Contains(r.First) || r.Contains(n.Addr())
 			})
 		},
 		Log: p.log.With("component", "network"),
-	})
+	}
+	if len(p.cfg.LoadBalancer) > 0 {
+		cfg.Ours = func(a netip.Addr) bool {
+			return !slices.Contains(p.cfg.SiteAddress, a) &&
+				slices.ContainsFunc(p.cfg.LoadBalancer, func(r controller.AddressRange) bool { return r.Contains(a) })
+		}
+	}
+	if len(p.cfg.SiteAddress) > 0 {
+		cfg.Site = p.site
+	}
+	return announce.New(cfg)
 }

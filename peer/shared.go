@@ -64,7 +64,7 @@ func (p *Peer) composeAPI() (err error) {
 		Passkey:      cfg.Passkey,
 		ServiceCIDRs: serviceCIDRs, NodePorts: cfg.Ports.Node, APIPort: int(cfg.Ports.API),
 		Kubelet: p.remote.Endpoint, KubeletPort: int(cfg.Ports.Kubelet), ConsolePath: console.Path,
-		ConsolePeers: p.roster.Consoles, Leader: p.store.Leader, Fenced: fencedPod(p),
+		ConsolePeers: p.roster.Consoles, SiteAddresses: p.siteConsoles, Leader: p.store.Leader, Fenced: fencedPod(p),
 		Faulty:            func() bool { return p.roster.Faulty(id.Name()) },
 		TolerationSeconds: int64(cfg.EvictAfter.Seconds()), Components: p.components(),
 		IngressProblems: cfg.Ingress.ACME.Problems, SettingsProblem: alert.Check, AttributesProblem: volume.CheckAttributes,
@@ -132,7 +132,7 @@ func (p *Peer) composeShared() error {
 	}
 	p.certs = certificates.New(certificates.Config{
 		Identity: p.id, CA: p.lanCA, Zone: p.cfg.DNS.LAN.Zone, Secrets: client.Secrets(metav1.NamespaceSystem),
-		Store: p.store, Records: p.registry.Peers, Leader: p.store.Leader,
+		Store: p.store, Records: p.registry.Peers, Leader: p.store.Leader, Site: p.site.Reserved,
 	})
 	p.sources, err = newSupervisor(p)
 	return err

@@ -42,7 +42,7 @@ func (p *Peer) composeStatus() error {
 	p.alerts = alerting.New(alerting.Config{
 		Self: name, File: filepath.Join(cfg.DataDir, "alerts.json"), Own: cfg.Alerts, Roster: p.roster,
 		Leader: p.store.Leader, Alive: p.live.Alive, Admin: p.remote.Admin, Log: p.log.With("component", "alerts"),
-		Sources: p.sources.Sources, Console: func() string { return ownConsole(p.roster.Consoles()) },
+		Sources: p.sources.Sources, Console: func() string { return ownConsole(p.siteConsoles(), p.roster.Consoles()) },
 		// The monitor is made below: the troubles of alerts are among its problems.
 		Problems: func() ([]admin.Problem, bool) { return p.monitor.WithEndings() },
 	})
@@ -55,7 +55,8 @@ func (p *Peer) composeStatus() error {
 		Store: p.store, Roster: p.roster, Gossip: p.members, Network: p.network, Agent: p.agent.Agent,
 		Objects: objects, Informers: p.api.Informers(), Log: p.log,
 		Parts: collect.Parts{
-			Alive: p.live.Pods().Alive, Backend: p.registry.Backend, Ping: cfg.Engine.Ping,
+			SiteAddresses: p.site.Status,
+			Alive:         p.live.Pods().Alive, Backend: p.registry.Backend, Ping: cfg.Engine.Ping,
 			// A pod that has just come only waits for the first answer.
 			Fenced:   func() bool { return p.holder.Lost() && p.holder.Err() != nil },
 			Unrouted: p.routes.Unrouted, Refusals: p.api.Refusals, Faults: p.faults.List, Served: p.proxy.Served,
@@ -103,14 +104,17 @@ func shareProblems(p *Peer) func() []admin.Problem {
 	}
 }
 
-// ownConsole is the address of this peer's console; "": it has none.
-func ownConsole(all []apiserver.ConsolePeer) string {
+// ownConsole is the address of the site's console, or else of this peer's; "": it has none.
+func ownConsole(at []netip.AddrPort, all []apiserver.ConsolePeer) string {
 	for _, c := range all {
-		if c.Self && len(c.Addresses) > 0 {
-			return "https://" + c.Addresses[0].String() + console.Path
+		if c.Self {
+			at = append(at, c.Addresses...)
 		}
 	}
-	return ""
+	if len(at) == 0 {
+		return ""
+	}
+	return "https://" + at[0].String() + console.Path
 }
 
 // newSelfCheck lists the parts that can be unwell and live on.
@@ -123,8 +127,10 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		ClientTunnel: p.network.PublishingErr,
 	}
 	var conflicts func() []announce.Conflict
+	siteProblems := func() []admin.Problem { return nil }
 	if p.announcer != nil {
 		loops.Announcements, conflicts = p.announcer.Err, p.announcer.Conflicts
+		siteProblems = func() []admin.Problem { return p.site.Problems(p.announcer.Occupied()) }
 	}
 	return selfcheck.New(selfcheck.Config{
 		Self: p.id.Name(), DataDir: cfg.DataDir, Settings: p.id.Settings(), Leader: p.store.Leader,
@@ -139,7 +145,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		More: []func() []admin.Problem{
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
 			unsavedData(p), p.backupSite.Problems, p.deviceProblems, p.signerProblems, shareProblems(p),
-			p.volumes.Binder.Problems, p.backupSite.PlaceProblems,
+			p.volumes.Binder.Problems, p.backupSite.PlaceProblems, siteProblems,
 		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {

@@ -4,9 +4,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/dialled"
 )
 
 // maxAddresses bounds the addresses of a certificate. A machine has few; beyond
@@ -88,8 +89,8 @@ func (id *Identity) issue(addrs []netip.Addr) error {
 // address that the client dialled, whatever address the machine has by now.
 func (id *Identity) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if hello.Conn != nil {
-		if a, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok && !(a.IP.IsLoopback() && id.full()) {
-			return id.Cover(a.AddrPort().Addr())
+		if a := dialled.Addr(hello.Conn); !(a.IsLoopback() && id.full()) {
+			return id.Cover(a)
 		}
 	}
 	return id.Cover(netip.Addr{})

@@ -53,6 +53,9 @@ type guest struct {
 	peeked []byte // for the next Read
 }
 
+// NetConn is the connection that g wraps.
+func (g *guest) NetConn() net.Conn { return g.Conn }
+
 // Enter returns the connection to use in the place of conn; nil: conn is refused, and closed.
 func (l *Lobby) Enter(conn net.Conn) net.Conn {
 	g := &guest{Conn: conn, lobby: l}

@@ -12,12 +12,14 @@ import (
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	_ "k8s.io/client-go/plugin/pkg/client/auth"
+	"k8s.io/client-go/rest"
 	"k8s.io/component-base/cli"
 	"k8s.io/component-base/logs"
 	"k8s.io/kubectl/pkg/cmd"
 	"k8s.io/kubectl/pkg/cmd/plugin"
 	"k8s.io/kubectl/pkg/cmd/util"
 
+	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
 	"github.com/rundigitalplatform/rookery/cmd/kubectl/compose"
 	_ "github.com/rundigitalplatform/rookery/cmd/kubectl/english"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
@@ -50,6 +52,13 @@ func newKubectl(args []string, streams genericiooptions.IOStreams) *cobra.Comman
 	// As cmd.NewDefaultKubectlCommand, which keeps the flags that name the cluster to itself.
 	config := genericclioptions.NewConfigFlags(true).WithDeprecatedPasswordFlag().
 		WithDiscoveryBurst(300).WithDiscoveryQPS(50).WithWarningPrinter(streams)
+	var peers failover.Finder
+	config.WithWrapConfigFn(func(c *rest.Config) *rest.Config {
+		if *config.APIServer == "" {
+			peers.Redirect(c, config.ToRawKubeConfigLoader(), streams.ErrOut)
+		}
+		return c
+	})
 	kubectl := cmd.NewDefaultKubectlCommandWithArgs(cmd.KubectlOptions{
 		PluginHandler: cmd.NewDefaultPluginHandler(plugin.ValidPluginFilenamePrefixes),
 		Arguments:     args, ConfigFlags: config, IOStreams: streams,

@@ -83,7 +83,8 @@ func chosenKubeconfig() clientcmd.ClientConfig {
 
 // clientConfig is how to reach the cluster of [chosenKubeconfig].
 func clientConfig() (*rest.Config, error) {
-	cfg, err := chosenKubeconfig().ClientConfig()
+	kubeconfig := chosenKubeconfig()
+	cfg, err := kubeconfig.ClientConfig()
 	if clientcmd.IsEmptyConfig(err) {
 		return nil, errNoCluster()
 	}
@@ -96,6 +97,9 @@ func clientConfig() (*rest.Config, error) {
 	if given := target.overrides.AuthInfo; given.Token != "" && given.ClientCertificate == "" {
 		// A server takes a client certificate before a token, so --token would be ignored.
 		cfg.CertFile, cfg.CertData, cfg.KeyFile, cfg.KeyData = "", nil, "", nil
+	}
+	if target.overrides.ClusterInfo.Server == "" {
+		target.peers.Redirect(cfg, kubeconfig, os.Stderr)
 	}
 	cfg.WarningHandler = rest.NewWarningWriter(os.Stderr, rest.WarningWriterOptions{Deduplicate: true})
 	return cfg, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 )
 
@@ -21,6 +22,7 @@ type clusterFlags struct {
 	kubeconfig string
 	overrides  clientcmd.ConfigOverrides
 	flags      pflag.FlagSet
+	peers      failover.Finder
 }
 
 func newClusterFlags() *clusterFlags {

@@ -32,6 +32,9 @@ func (c *config) validate() error {
 	if err := c.validateBalancer(made.Networks()); err != nil {
 		return err
 	}
+	if _, err := c.siteAddresses(); err != nil {
+		return err
+	}
 	if !slices.Contains([]string{compose.LiveFolders, compose.CopiedFolders}, c.ComposeFolders) {
 		return fmt.Errorf("--compose-folders is %q: write live or copy", c.ComposeFolders)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/rest"
@@ -16,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
 	"github.com/rundigitalplatform/rookery/console"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
 func consoleCommand() *cobra.Command {
@@ -27,13 +29,16 @@ func consoleCommand() *cobra.Command {
 within ten minutes; the session lasts twelve hours at most. Add a user there, to sign in with a password from then on.`,
 		Example: "  rookery console\n  rookery console --address 192.168.1.10:6443",
 		RunE: func(c *cobra.Command, _ []string) error {
-			host, err := consoleHost(c.Context(), address)
+			host, site, err := consoleHosts(c.Context(), address)
 			if err != nil {
 				return err
 			}
 			var link apiserver.SessionToken
 			if err := callSessions(c.Context(), http.MethodPost, apiserver.SessionPath, &link); err != nil {
 				return fmt.Errorf("ask for a session: %w", err)
+			}
+			if site != "" && link.Warning == "" { // else only this peer knows the link
+				host = site
 			}
 			at := url.URL{Scheme: "https", Host: host, Path: console.Path, Fragment: "link=" + link.Token}
 			fmt.Fprintln(c.OutOrStdout(), at.String())
@@ -48,43 +53,46 @@ within ten minutes; the session lasts twelve hours at most. Add a user there, to
 		},
 	}
 	c.Flags().StringVar(&address, "address", "",
-		"HOST, HOST:PORT or URL at which the browser reaches a peer (default: as other machines do)")
+		"HOST, HOST:PORT or URL at which the browser reaches a peer (default: the site's address, or else the peer's)")
 	c.Flags().BoolVar(&qr, "qr", false, "also draw the address as a QR code, for a phone (default: on a terminal)")
 	return c
 }
 
-// consoleHost is HOST:PORT of the given address, or for "" that of the kubeconfig's peer, as others reach it.
-func consoleHost(ctx context.Context, address string) (string, error) {
+// consoleHosts are HOST:PORT of the given address, or for "" that of the kubeconfig's peer, as others reach it. On a peer,
+// site is that of the site's address, if it has one.
+func consoleHosts(ctx context.Context, address string) (host, site string, _ error) {
 	cfg, err := clientConfig()
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	server, _, err := rest.DefaultServerUrlFor(cfg)
 	if err != nil {
-		return "", fmt.Errorf("read kubeconfig: %w", err)
+		return "", "", fmt.Errorf("read kubeconfig: %w", err)
 	}
 	if address != "" {
 		given, err := apiURL(address, server.Port())
 		if err != nil {
-			return "", fmt.Errorf("--address: %w", err)
+			return "", "", fmt.Errorf("--address: %w", err)
 		}
-		return given.Host, nil
+		return given.Host, "", nil
 	}
 	if ip, err := netip.ParseAddr(server.Hostname()); err != nil || !ip.IsLoopback() {
-		return server.Host, nil
+		return server.Host, "", nil
 	}
 	client, err := adminClient(cfg)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	peers, err := client.Peers(ctx)
 	if err != nil {
-		return "", fmt.Errorf("ask for this peer's address: %w", err)
+		return "", "", fmt.Errorf("ask for this peer's address: %w", err)
 	}
-	for _, p := range peers {
-		if p.Self {
-			return net.JoinHostPort(p.Address, server.Port()), nil
-		}
+	host = server.Host
+	if i := slices.IndexFunc(peers, func(p admin.PeerInfo) bool { return p.Self }); i >= 0 {
+		host = net.JoinHostPort(peers[i].Address, server.Port())
 	}
-	return server.Host, nil
+	if addr := admin.SiteAddressOf(peers); addr != "" {
+		site = net.JoinHostPort(addr, server.Port())
+	}
+	return host, site, nil
 }

@@ -54,6 +54,9 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	if cfg.LoadBalancer, err = c.balancerAddresses(); err != nil {
 		return cfg, err
 	}
+	if cfg.SiteAddress, err = c.siteAddresses(); err != nil {
+		return cfg, err
+	}
 	if cfg.Pods.Resources, err = c.Resources.load(); err != nil {
 		return cfg, err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
@@ -63,6 +64,11 @@ func callSessions(ctx context.Context, method, path string, into any) error {
 	if err != nil {
 		return err
 	}
+	return askSessions(ctx, api, method, path, into)
+}
+
+// askSessions is [callSessions] with a given client.
+func askSessions(ctx context.Context, api kubernetes.Interface, method, path string, into any) error {
 	result := api.CoreV1().RESTClient().Verb(method).AbsPath(path).Do(ctx)
 	answer, err := result.Raw()
 	if err != nil {

@@ -65,9 +65,15 @@ func printStatus(out io.Writer, s admin.Status) error {
 		network += ", to be " + s.Change
 	}
 	fmt.Fprintf(out, "Network      %s\n", network)
+	for _, a := range s.Addresses {
+		fmt.Fprintf(out, "Address      %s, held by %s\n", cli.Printable(a.Address), cli.Printable(cmp.Or(a.Holder, "no peer")))
+	}
 	fmt.Fprintf(out, "Pods         %d of %d ready\n", s.Pods.Ready, s.Pods.Total)
 	if s.Survival.Summary != "" { // a peer of an earlier version has none
 		fmt.Fprintf(out, "Redundancy   %s\n", s.Survival.Summary)
+	}
+	if s.Survival.Note != "" {
+		fmt.Fprintf(out, "             %s\n", cli.Printable(s.Survival.Note))
 	}
 	fmt.Fprintln(out)
 	if err := printPeers(out, s.Peers); err != nil {

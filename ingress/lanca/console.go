@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/dialled"
 )
 
 const (
@@ -46,7 +48,7 @@ func (k *Keeper) Console(hello *tls.ClientHelloInfo) *tls.Certificate {
 	case name == "console."+s.ca.scope.Zone || name == k.cfg.Peer+"."+s.ca.scope.Zone:
 		names = []string{name}
 	case name == "" && browser(hello) && !slices.ContainsFunc(k.cfg.Inside, func(p netip.Prefix) bool { return p.Contains(from) }):
-		addrs = []netip.Addr{addrOf(hello.Conn.LocalAddr())}
+		addrs = []netip.Addr{dialled.Addr(hello.Conn)}
 	}
 	if !s.ca.scope.covers(names, addrs) {
 		return nil

@@ -3,6 +3,8 @@
 // has to be asked ([owner]). Balancing what then arrives is package services' business, giving
 // out the addresses that of the controllers. package peer runs an [Announcer].
 //
+// It answers for the site's address too. That one stays with its holder, which the peers learn by gossip ([Site]).
+//
 // The address is on no device of the machine: what the machine itself listens on is not
 // reached under it.
 package announce
@@ -26,6 +28,7 @@ import (
 	"sigs.k8s.io/knftables"
 
 	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 
@@ -40,8 +43,10 @@ type Config struct {
 	Changed <-chan struct{}
 	// Families are those of the addresses that the cluster gives out.
 	Families []knftables.Family
-	// Ours tells whether an address is one that the cluster gives out.
+	// Ours tells whether an address is one that the cluster gives out to Services; nil: none is.
 	Ours func(netip.Addr) bool
+	// Site is nil if this peer is set to no address of the site. Families and Overlaps count its addresses too.
+	Site Site
 	// Overlaps tells whether a network has such addresses. They are answered for on whichever device is in that
 	// network. nil: only on the device of Address.
 	Overlaps func(netip.Prefix) bool
@@ -74,6 +79,9 @@ type Announcer struct {
 	networks  atomic.Pointer[[]netip.Prefix] // of this peer's other LANs; nil: not known yet
 	untold    chan struct{}                  // its Node may say something else
 	unwritten atomic.Pointer[error]          // how the last write to the Node went
+
+	claimant claimant
+	occupied atomic.Pointer[rivals]
 }
 
 // Addresses are those that this peer answers for now. It does not block.
@@ -141,10 +149,11 @@ func (a *Announcer) keepServing(ctx context.Context) {
 			break
 		}
 		a.failure.Store(&err)
+		a.setClaims(sitewire.Claims{}, nil)
 		// What fails for the same reason each time is said once, until it has worked for a while.
 		if err.Error() != logged || time.Since(began) > retry {
 			logged = err.Error()
-			a.cfg.Log.Error("addresses of Services are not announced, trying again", "err", err, "pause", retry)
+			a.cfg.Log.Error("addresses on the LAN are not announced, trying again", "err", err, "pause", retry)
 		}
 		select {
 		case <-ctx.Done():
@@ -215,7 +224,11 @@ func (a *Announcer) open(address netip.Addr) (*devices, error) {
 	if err != nil {
 		return nil, err
 	}
-	sockets, err := open(link, lans, a.cfg.Families)
+	families := a.cfg.Families
+	if a.cfg.Ours == nil && !ethernet(link) {
+		families = nil // a peer behind a VPN leaves the site's address to the others
+	}
+	sockets, err := open(link, lans, families)
 	var networks []netip.Prefix
 	if err == nil {
 		networks = sockets.networks()
@@ -231,7 +244,7 @@ func (a *Announcer) kick() { signal(a.dirty) }
 // (errMoved), or a responder has ended, whose error it returns.
 func (a *Announcer) loop(ctx context.Context, address netip.Addr, sockets *devices, ended <-chan error) error {
 	a.kick()
-	var again, due <-chan time.Time
+	var again, due, vacant <-chan time.Time
 	var last time.Time
 	left, pause := 0, between
 	disputed := false
@@ -253,6 +266,7 @@ func (a *Announcer) loop(ctx context.Context, address netip.Addr, sockets *devic
 			}
 			continue
 		case <-due:
+		case <-vacant:
 		case <-again:
 			left--
 			a.announce(sockets, *a.mine.Load())
@@ -262,7 +276,7 @@ func (a *Announcer) loop(ctx context.Context, address netip.Addr, sockets *devic
 			continue
 		}
 		due, last = nil, time.Now()
-		come, err := a.update(sockets)
+		come, err := a.update(ctx, sockets)
 		if errors.Is(err, errMoved) {
 			return err
 		}
@@ -276,6 +290,9 @@ func (a *Announcer) loop(ctx context.Context, address netip.Addr, sockets *devic
 			again = time.After(pause)
 		}
 		disputed = false
+		if vacant = nil; len(a.claimant.rivals) > 0 {
+			vacant = time.After(vacancyEvery)
+		}
 	}
 }
 
@@ -286,7 +303,7 @@ var errMoved = errors.New("this peer has other addresses or devices")
 var errEnded = errors.New("answering has ended")
 
 // update elects anew, and tells whether an address has come to this peer. errMoved: it has other LANs.
-func (a *Announcer) update(sockets *devices) (come bool, err error) {
+func (a *Announcer) update(ctx context.Context, sockets *devices) (come bool, err error) {
 	if lans, err := a.otherLANs(sockets.main); err != nil || !slices.Equal(lans, sockets.lans) {
 		return false, cmp.Or(err, errMoved)
 	}
@@ -296,6 +313,9 @@ func (a *Announcer) update(sockets *devices) (come bool, err error) {
 		return false, err
 	}
 	a.failure.Store(nil)
+	for _, addr := range a.claimSite(ctx, sockets) {
+		mine[addr] = true
+	}
 	for _, addr := range slices.SortedFunc(maps.Keys(mine), netip.Addr.Compare) {
 		if sockets.responders[sockets.placeOf(addr)] == nil {
 			err := fmt.Errorf("%s is in no network of this machine, and its device %s is not Ethernet", addr, sockets.main.Attrs().Name)

@@ -132,7 +132,8 @@ func those(peers []Peer, on func(Peer) bool) []string {
 
 // addresses are the Service's that the cluster has given out.
 func (a *Announcer) addresses(svc *corev1.Service) (out []netip.Addr) {
-	if svc.Spec.Type != corev1.ServiceTypeLoadBalancer || published.Is(svc) { // that has the peers' own addresses
+	// A published one has the addresses of the peers or of the site.
+	if a.cfg.Ours == nil || svc.Spec.Type != corev1.ServiceTypeLoadBalancer || published.Is(svc) {
 		return nil
 	}
 	for _, in := range svc.Status.LoadBalancer.Ingress {

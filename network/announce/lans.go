@@ -3,7 +3,6 @@ package announce
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 
@@ -45,7 +44,7 @@ func (a *Announcer) otherLANs(main netlink.Link) (all []lan, err error) {
 		if err != nil {
 			continue // it has just gone
 		}
-		if is := link.Attrs(); ethernet(link) && is.Flags&net.FlagUp != 0 && is.RawFlags&unix.IFF_LOWER_UP != 0 {
+		if is := link.Attrs(); connected(link) {
 			seen[network], all = true, append(all, lan{network, is.Index, is.HardwareAddr.String()})
 		}
 	}

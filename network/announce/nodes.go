@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/netip"
 	"strings"
 	"time"
@@ -39,7 +40,8 @@ func (a *Announcer) lansOf(peer string) (all []netip.Prefix) {
 	return all
 }
 
-// nodeChanges has the addresses elected, and this peer's LANs told, anew when a Node comes or its annotation changes.
+// nodeChanges has the addresses elected, and this peer's LANs told, anew when a Node comes or is cordoned, or its
+// annotations change.
 func (a *Announcer) nodeChanges() cache.ResourceEventHandler {
 	changed := func(any) {
 		a.kick()
@@ -48,7 +50,8 @@ func (a *Announcer) nodeChanges() cache.ResourceEventHandler {
 	return cache.ResourceEventHandlerFuncs{AddFunc: changed, DeleteFunc: changed, UpdateFunc: func(before, now any) {
 		was, _ := before.(*corev1.Node)
 		is, _ := now.(*corev1.Node)
-		if was == nil || is == nil || was.Annotations[lansAnnotation] != is.Annotations[lansAnnotation] {
+		if was == nil || is == nil || was.Spec.Unschedulable != is.Spec.Unschedulable ||
+			!maps.Equal(was.Annotations, is.Annotations) {
 			changed(now)
 		}
 	}}

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -28,6 +29,10 @@ type Publishing struct {
 	Yielded []uint16
 	// Prepare is told whether anything is published, each time before rules are written. It may be nil.
 	Prepare func(ctx context.Context, publishing bool) error
+	// Site is asked whenever rules are written, and SiteWritten is told when its answer is in the kernel. They must not
+	// block; Config.Changed tells that Site answers anew. Both nil: the site has no address.
+	Site        func() Site
+	SiteWritten func(Site)
 }
 
 const (
@@ -49,6 +54,7 @@ type publisher struct {
 	// These belong to the controller's loop.
 	services map[string]publication // by key
 	routes   [2][]route             // by family, as written last
+	site     Site                   // as written last
 	written  [2]bool                // the family's section may have rules
 
 	mu       sync.Mutex
@@ -76,19 +82,27 @@ func (p *publisher) write(ctx context.Context, keys iter.Seq[string], selves []S
 			return fmt.Errorf("publish ports: %w", err)
 		}
 	}
+	if site := p.cfg.Publishing.Site; site != nil {
+		if now := site(); !reflect.DeepEqual(now, p.site) {
+			p.site, due = now, true
+		}
+	}
 	if !due {
 		return nil
 	}
 	held, _, err := p.holders.look(all, time.Now())
 	if err == nil {
 		for i, self := range selves {
-			rules := publishedRules{self: self, own: p.cfg.Publishing.Own[i], objects: o}
+			rules := publishedRules{self: self, own: p.cfg.Publishing.Own[i], objects: o, site: p.site}
 			err = errors.Join(err, p.writeFamily(ctx, i, rules, all, held))
 		}
 	}
 	if err != nil {
 		p.outdate()
 		return fmt.Errorf("publish ports: %w", err)
+	}
+	if written := p.cfg.Publishing.SiteWritten; written != nil {
+		written(p.site)
 	}
 	return nil
 }
@@ -123,7 +137,7 @@ func (p *publisher) note(keys iter.Seq[string], o objects) (all []publication, d
 
 func (p *publisher) writeFamily(ctx context.Context, i int, r publishedRules, all []publication, held []Unserved) error {
 	state, routes := r.rules(all, held)
-	if len(routes) == 0 && !p.written[i] {
+	if len(state.Chains) == 0 && !p.written[i] {
 		return nil
 	}
 	p.written[i] = true
@@ -132,12 +146,15 @@ func (p *publisher) writeFamily(ctx context.Context, i int, r publishedRules, al
 	}
 	// Only now: a flow that is forgotten earlier would be made again by the old rules.
 	stale := stalePublished{was: p.routes[i], is: routes}
-	p.routes[i], p.written[i] = routes, len(routes) > 0
+	p.routes[i], p.written[i] = routes, len(state.Chains) > 0
 	if !stale.changed() {
 		return nil
 	}
 	var err error
 	if stale.here, err = overlay.LocalAddrs(); err == nil {
+		for addr := range p.site.Own {
+			stale.here[addr] = true
+		}
 		_, err = conntrack.Delete(r.self.family(), stale)
 	}
 	if err != nil { // no reason to write the rules again
@@ -209,6 +226,11 @@ func (c *Controller) Survey(ports []published.Port) (published.Machine, error) {
 	addrs, err := overlay.LocalAddrs()
 	if err != nil {
 		return m, err
+	}
+	if site := c.cfg.Publishing.Site; site != nil {
+		for addr := range site().Own {
+			addrs[addr] = true
+		}
 	}
 	for _, a := range slices.SortedFunc(maps.Keys(addrs), netip.Addr.Compare) {
 		if slices.ContainsFunc(c.cfg.Families, func(s Self) bool { return s.has(a) && !s.ServiceCIDR.Contains(a) }) {

@@ -32,10 +32,12 @@ type publishedRules struct {
 	self    Self
 	own     netip.Addr // the peer's address on the pod network
 	objects objects
+	site    Site
 
-	table  table
-	lookUp []string
-	routes []route
+	table    table
+	lookUp   []string
+	services []string // lookUp without what programs hold
+	routes   []route
 }
 
 // rules returns the whole section, and where its ports lead. The publications are in the order of their precedence,
@@ -58,11 +60,13 @@ func (r *publishedRules) rules(all []publication, held []Unserved) (nft.State, [
 			}
 		}
 	}
-	if len(r.table.chains) == 0 {
+	if len(r.table.chains) > 0 {
+		r.hooks()
+		r.loopbackHooks()
+	}
+	if r.siteRules(r.site); len(r.table.chains) == 0 {
 		return nft.NewState(), nil
 	}
-	r.hooks()
-	r.loopbackHooks()
 	return nft.State{Chains: r.table.chains, Sets: r.table.sets}, r.routes
 }
 
@@ -100,7 +104,8 @@ func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, p
 		}
 	}
 	to := publishedEndpoints(svc, all, r.self)
-	r.lookUp = append(r.lookUp, r.match(port)+" goto "+p.name)
+	find := r.match(port) + " goto " + p.name
+	r.lookUp, r.services = append(r.lookUp, find), append(r.services, find)
 	r.routes = append(r.routes, route{port, flowTargets(all, to)})
 	if len(to) == 0 {
 		r.table.chains[p.name] = nft.Chain{Rules: []string{"accept"}}

@@ -5,6 +5,7 @@
 package admin
 
 import (
+	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
@@ -57,10 +58,24 @@ type PeerInfo struct {
 	Restarting bool `json:"restarting,omitempty"`
 	// Off: the user has said that it is switched off. State says whether it still runs.
 	Off bool `json:"off,omitempty"`
+	// Holds are the site's addresses that it answers for.
+	Holds []string `json:"holds,omitempty"`
 }
 
 // SwitchedOff tells whether the peer is away on purpose.
 func (p PeerInfo) SwitchedOff() bool { return p.Off && p.State != Alive }
+
+// SiteAddressOf is an address of the site that one of the peers holds, IPv4 if there is one; "": there is none.
+func SiteAddressOf(peers []PeerInfo) (found string) {
+	for _, p := range peers {
+		for _, addr := range p.Holds {
+			if found == "" || strings.Contains(found, ":") {
+				found = addr
+			}
+		}
+	}
+	return found
+}
 
 // Status is what `rookery status` shows.
 type Status struct {
@@ -83,6 +98,15 @@ type Status struct {
 	Remarks  []Problem `json:"remarks,omitempty"`
 	// Survival is zero in the status of an earlier version.
 	Survival Survival `json:"survival,omitzero"`
+	// Addresses are the site's; empty: it has none.
+	Addresses []SiteAddress `json:"addresses,omitempty"`
+}
+
+// SiteAddress is one at which the site answers, whichever peers are up.
+type SiteAddress struct {
+	Address string   `json:"address"`
+	Holder  string   `json:"holder,omitempty"`  // the peer that answers for it; empty: none does
+	Standby []string `json:"standby,omitempty"` // the peers that are ready to take it over
 }
 
 // Survival says whether the quorum, all workloads and all volumes would survive the loss of any one machine now.
@@ -90,6 +114,8 @@ type Survival struct {
 	Survives bool   `json:"survives"`
 	Summary  string `json:"summary"` // one sentence
 	Risks    []Risk `json:"risks"`   // empty if it survives
+	// Note is a sentence that says why the address that clients use would not survive; empty: it would, or nothing would.
+	Note string `json:"note,omitempty"`
 }
 
 // Risk is something that would not survive the loss of a machine, or of which that is not known.

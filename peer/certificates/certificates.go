@@ -1,11 +1,12 @@
 // Package certificates keeps the CA of the LAN (package ingress/lanca) in line with the cluster: every peer signs with
-// the one in its Secret, and the leader keeps its scope at the peers' addresses. It tells what is wrong with that, and
-// with the DNS records of ACME.
+// the one in its Secret, and the leader keeps its scope at the addresses of the peers and the site. It tells what is
+// wrong with that, and with the DNS records of ACME.
 package certificates
 
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -35,7 +36,7 @@ type CA interface {
 	Status() lanca.Status
 }
 
-// Config is what a [Keeper] needs; all but Zone is required.
+// Config is what a [Keeper] needs; all but Zone and Site is required.
 type Config struct {
 	Identity *identity.Identity
 	CA       CA
@@ -43,7 +44,8 @@ type Config struct {
 	Secrets  corev1client.SecretInterface // of kube-system
 	Store    raftstore.Store              // is watched for changes of the Secret and the records
 	Records  func() ([]cluster.Peer, error)
-	Leader   func() string // "": there is none
+	Leader   func() string       // "": there is none
+	Site     func() []netip.Addr // the site's addresses
 }
 
 // Keeper runs the CA. Its methods may be called concurrently.
@@ -76,6 +78,9 @@ func (k *Keeper) tend(ctx context.Context, secrets corev1client.SecretInterface)
 		return err
 	}
 	scope := lanca.Scope{Zone: k.cfg.Zone}
+	if k.cfg.Site != nil {
+		scope.Addrs = k.cfg.Site()
+	}
 	for _, r := range records {
 		for _, addr := range addresses.OfRecord(r, k.cfg.Identity.Settings()) {
 			if addr = addr.Unmap().WithZone(""); !r.Witness && addr.IsValid() && !slices.Contains(scope.Addrs, addr) {

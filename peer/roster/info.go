@@ -37,6 +37,11 @@ func (ro *Roster) Info() []admin.PeerInfo {
 		}
 		if m, ok := ro.cfg.Gossip.Member(r.Name); ok {
 			info.Restarting = ro.restarting(m)
+			for _, c := range m.Claims {
+				if c.Held && m.State.Up() {
+					info.Holds = append(info.Holds, c.Address.String())
+				}
+			}
 			if m.Self || m.State.Up() {
 				info.RoundTrip, info.DiskFull = m.RTT, m.Full
 			}

@@ -35,6 +35,9 @@ type Config struct {
 	Self   string
 	Pods   Pods
 	Copies Copies
+	// SetStopping is told first that a stop begins, and may take a moment to hand over; or that it is called off. It may
+	// be nil.
+	SetStopping func(context.Context, bool)
 	// Departed ends the volumes' other writers when the pods have ended; it may be nil.
 	Departed func(context.Context)
 	// MachineStops, EndPods and Stopped are as in peer.Config, and may be nil.
@@ -69,7 +72,12 @@ func (s *Sequence) depart(ctx context.Context, ordinary, critical time.Duration)
 }
 
 // New returns a sequence that has not begun.
-func New(cfg Config) *Sequence { return &Sequence{cfg: cfg} }
+func New(cfg Config) *Sequence {
+	if cfg.SetStopping == nil {
+		cfg.SetStopping = func(context.Context, bool) {}
+	}
+	return &Sequence{cfg: cfg}
+}
 
 // WatchLogind hands the pods over or ends them in order when systemd-logind says that the machine is
 // about to stop. Without logind, and while the bus is broken, that is left to [Sequence.Stop].
@@ -77,6 +85,7 @@ func (s *Sequence) WatchLogind(ctx context.Context) error {
 	err := logind.Run(ctx, logind.Config{
 		Connect: func(ctx context.Context) (*dbus.Conn, error) { return dbus.ConnectSystemBus(dbus.WithContext(ctx)) },
 		Stopping: func(ctx context.Context, within time.Duration) {
+			s.cfg.SetStopping(ctx, true)
 			critical := within / 3 // as kubelet's documentation divides its example
 			s.powersOff.Store(true)
 			s.depart(ctx, within-critical, critical)
@@ -86,6 +95,7 @@ func (s *Sequence) WatchLogind(ctx context.Context) error {
 		CalledOff: func() {
 			s.departing.Store(false)
 			s.powersOff.Store(false)
+			s.cfg.SetStopping(ctx, s.stopped.Load())
 			s.cfg.Pods.CallOff()
 		},
 		Log: s.cfg.Log,
@@ -129,6 +139,7 @@ func (s *Sequence) endPods(ctx context.Context) time.Duration {
 // Stop is the first thing that a peer does when it is told to end: it makes sure that no failover loses what its pods
 // write.
 func (s *Sequence) Stop(ctx context.Context) {
+	s.cfg.SetStopping(ctx, true)
 	ctx, cancel := context.WithTimeout(ctx, s.endPods(ctx))
 	defer cancel()
 	s.stopped.Store(true)

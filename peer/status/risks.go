@@ -57,6 +57,30 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 	return admin.Survival{Survives: true, Summary: sentence(away, how, clause), Risks: []admin.Risk{}}
 }
 
+// AddressNote is [admin.Survival.Note].
+func AddressNote(s admin.Status) string {
+	machines := 0
+	for _, peer := range s.Peers {
+		if !peer.Witness && works(peer) {
+			machines++
+		}
+	}
+	if machines < 2 {
+		return ""
+	}
+	if len(s.Addresses) == 0 {
+		return "A machine's address would not survive its loss. Give the site its own: " +
+			"`rookery settings set site-address=ADDRESS`."
+	}
+	for _, a := range s.Addresses {
+		if a.Holder != "" && len(a.Standby) == 0 {
+			return fmt.Sprintf("The address %s would not survive the loss of %s: no other peer on its LAN has that site-address.",
+				a.Address, a.Holder)
+		}
+	}
+	return ""
+}
+
 // total is the answer where one risk is that of everything.
 func total(peer, summary string) admin.Survival {
 	return admin.Survival{Summary: summary, Risks: []admin.Risk{{Peer: peer, What: summary}}}

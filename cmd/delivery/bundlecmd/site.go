@@ -15,6 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
+	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/client"
@@ -86,12 +87,16 @@ func connect(clusterFlags []string) (*client.Client, error) {
 	if err := flags.Parse(clusterFlags); err != nil {
 		return nil, err
 	}
-	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides).ClientConfig()
+	kubeconfig := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
+	config, err := kubeconfig.ClientConfig()
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
 	if auth := overrides.AuthInfo; auth.Token != "" && auth.ClientCertificate == "" { // a server takes a certificate first
 		config.CertFile, config.CertData, config.KeyFile, config.KeyData = "", nil, "", nil
+	}
+	if overrides.ClusterInfo.Server == "" {
+		new(failover.Finder).Redirect(config, kubeconfig, os.Stderr)
 	}
 	return client.New(config)
 }

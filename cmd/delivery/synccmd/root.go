@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/client"
@@ -77,6 +79,9 @@ func (s *session) connect() error {
 	}
 	if auth := s.overrides.AuthInfo; auth.Token != "" && auth.ClientCertificate == "" { // a server takes a certificate first
 		config.CertFile, config.CertData, config.KeyFile, config.KeyData = "", nil, "", nil
+	}
+	if s.overrides.ClusterInfo.Server == "" {
+		new(failover.Finder).Redirect(config, s.config(), os.Stderr)
 	}
 	s.Client, err = client.New(config)
 	return err

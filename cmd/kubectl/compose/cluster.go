@@ -39,6 +39,9 @@ func (s *session) client() (deploy.Client, error) {
 	} else if err != nil {
 		return client, fmt.Errorf("read kubeconfig: %w", err)
 	}
+	if *s.cluster.APIServer == "" {
+		s.failover.Redirect(config, s.cluster.ToRawKubeConfigLoader(), s.ErrOut)
+	}
 	shared, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return client, fmt.Errorf("read kubeconfig: %w", err)

@@ -3,13 +3,16 @@ package compose
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/published"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -32,9 +35,39 @@ func (s *session) tellSurvival(ctx context.Context, plan *compose.Plan) {
 		return strings.HasPrefix(v.Claim, plan.Namespace+"/") && v.Kind == volume.KindReplicated &&
 			!slices.ContainsFunc(v.Copies, func(c inventory.Copy) bool { return c.At != nil && !c.Outdated && !c.Away })
 	})
-	if unlisted == nil {
-		s.report().line(survival(plan, len(all), uncopied || err != nil))
+	if unlisted != nil {
+		return
 	}
+	verdict, site := survival(plan, len(all), uncopied || err != nil), admin.SiteAddressOf(all)
+	switch at := endpoints(plan, site); {
+	case len(at) == 0:
+	case site != "":
+		s.report().line(fmt.Sprintf("Project %s answers at %s.", plan.Project, strings.Join(at, ", ")))
+	case len(all) >= 3 && len(plan.Ties) == 0:
+		verdict += " That machine's address does not; give the site its own: `rookery settings set site-address=ADDRESS`."
+	}
+	s.report().line(verdict)
+}
+
+// endpoints are the ports that the project publishes on all addresses, as HOST:PORT with that host.
+func endpoints(plan *compose.Plan, host string) (all []string) {
+	for _, object := range plan.Objects {
+		service, is := object.(*corev1.Service)
+		if !is || service.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal {
+			continue
+		}
+		ports, _ := published.Of(service) // admission has refused what cannot be read
+		for _, port := range ports {
+			at := net.JoinHostPort(host, port.Numbers())
+			if port.Protocol != corev1.ProtocolTCP {
+				at += "/" + strings.ToLower(string(port.Protocol))
+			}
+			if port.Everywhere() && !slices.Contains(all, at) {
+				all = append(all, at)
+			}
+		}
+	}
+	return all
 }
 
 // survival counts witnesses among the peers. uncopied: a volume is not known to have a copy yet.

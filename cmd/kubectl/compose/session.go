@@ -18,6 +18,7 @@ import (
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
+	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
 	"github.com/rundigitalplatform/rookery/compose"
@@ -33,9 +34,10 @@ type session struct {
 	dryRun, yes    bool
 	ansi, progress string
 	// shared are the flags that may also stand behind the verb.
-	shared  pflag.FlagSet
-	printer *printer
-	server  string // the URL of the peer, once there is a client
+	shared   pflag.FlagSet
+	printer  *printer
+	server   string // the URL of the peer, once there is a client
+	failover failover.Finder
 }
 
 func (s *session) addFlags(c *cobra.Command) {

@@ -68,6 +68,8 @@ export interface Peer {
 export interface Survival {
   survives: boolean;
   summary: string;
+  /** Why the address that clients use would not survive. */
+  note?: string;
   risks?: { peer?: string; what: string; object?: Reference }[];
 }
 

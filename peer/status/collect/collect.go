@@ -81,6 +81,9 @@ type Daemon struct {
 
 // Parts are single questions to the other parts of the peer.
 type Parts struct {
+	// SiteAddresses are the site's, with their holders; it may be nil.
+	SiteAddresses func() []admin.SiteAddress
+
 	Alive      func(peer string) bool
 	Backend    func() string               // that the cluster wants
 	Ping       func(context.Context) error // of Podman

@@ -50,6 +50,10 @@ func (c *Collector) Status(ctx context.Context, judge Judge) admin.Status {
 	}
 	s.Pods.Waiting = c.aliases().Lines(s.Pods.Waiting)
 	s.Survival = status.Survival(s, c.volumeRisks(len(s.Peers)))
+	if c.cfg.Parts.SiteAddresses != nil {
+		s.Addresses = c.cfg.Parts.SiteAddresses()
+		s.Survival.Note = status.AddressNote(s)
+	}
 	return s
 }
 

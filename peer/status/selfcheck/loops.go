@@ -38,6 +38,6 @@ func (c *Checker) loops() (all []admin.Problem) {
 	failed(l.ACMEDNS, "acme-dns", admin.Warning, "no certificate could be ordered by DNS-01")
 	failed(l.Usage, "usage", admin.Warning, "the usage history of pods cannot be saved")
 	failed(l.Crashes, "crashes", admin.Warning, "the logs of crashed containers cannot be saved")
-	failed(l.Announcements, "announcements", admin.Warning, "addresses of Services are not announced")
+	failed(l.Announcements, "announcements", admin.Warning, "addresses on the LAN are not announced")
 	return all
 }

@@ -91,10 +91,10 @@ func (c *Checker) conflicts() (all []admin.Problem) {
 		return nil
 	}
 	for _, found := range c.cfg.Conflicts() {
-		what := fmt.Sprintf("the load balancer address %s is also used by the machine with the MAC address %s, "+
+		what := fmt.Sprintf("the address %s is also used by the machine with the MAC address %s, "+
 			"so clients reach either one", found.Address, found.MAC)
 		all = append(all, c.problem("conflict/"+found.Address.String(), admin.Warning, what,
-			"give that machine another address, and keep load-balancer-addresses outside of the DHCP range; "+
+			"give that machine another address, and keep site-address and load-balancer-addresses outside of the DHCP range; "+
 				"after a restore it may be a peer of the other cluster: stop the one that was not restored"))
 	}
 	return all

@@ -76,7 +76,7 @@ type Config struct {
 	// StandIns is why no other peer answers DNS for this one; nil: they do.
 	StandIns func() error
 	Paths    func(ctx context.Context, look bool) []network.Path
-	// Conflicts are the load balancer addresses that another machine answers for; nil: there are no such addresses.
+	// Conflicts are the addresses on the LAN that another machine answers for; nil: there are no such addresses.
 	Conflicts func() []announce.Conflict
 	// Prober knows whether this peer forwards pods' packets; nil: it does.
 	Prober *network.Prober

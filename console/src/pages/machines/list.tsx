@@ -46,7 +46,9 @@ function summary({ peers, leader = "being elected" }: Status): string {
 }
 
 function Safety({ status: { quorum, survival } }: { status: Status }) {
-  return survival && <Note tone={survival.survives ? "good" : quorum ? "warn" : "bad"}><Prose text={survival.summary} /></Note>;
+  if (!survival) return null;
+  const text = [survival.summary, survival.note ?? ""].join(" ").trim();
+  return <Note tone={survival.survives ? "good" : quorum ? "warn" : "bad"}><Prose text={text} /></Note>;
 }
 
 function MachineTable({ machines, status }: { machines: Machine[]; status?: Status }) {
