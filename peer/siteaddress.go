@@ -9,7 +9,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/rundigitalplatform/rookery/drain"
 	"github.com/rundigitalplatform/rookery/ingress"
 	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
@@ -41,10 +40,10 @@ func siteRank(p *Peer) sitewire.Rank {
 		return sitewire.Unfit
 	}
 	node, err := p.api.Informers().Core().V1().Nodes().Lister().Get(name)
-	drained := err == nil && node.Spec.Unschedulable && node.Annotations[drain.Annotation] != ""
+	cordoned := err == nil && node.Spec.Unschedulable // which is all that some drains leave on it
 	noIngress := p.cfg.Ingress.HTTP == 0 && p.cfg.Ingress.HTTPS == 0 ||
 		slices.ContainsFunc(p.faults.List(), func(f ingress.Fault) bool { return f.Port != 0 })
-	if self, _ := p.members.Member(name); drained || noIngress || self.Hidden {
+	if self, _ := p.members.Member(name); cordoned || noIngress || self.Hidden {
 		return sitewire.Reluctant
 	}
 	return sitewire.Ready

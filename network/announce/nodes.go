@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/netip"
 	"strings"
 	"time"
@@ -41,7 +40,7 @@ func (a *Announcer) lansOf(peer string) (all []netip.Prefix) {
 }
 
 // nodeChanges has the addresses elected, and this peer's LANs told, anew when a Node comes or is cordoned, or its
-// annotations change.
+// annotation changes.
 func (a *Announcer) nodeChanges() cache.ResourceEventHandler {
 	changed := func(any) {
 		a.kick()
@@ -51,7 +50,7 @@ func (a *Announcer) nodeChanges() cache.ResourceEventHandler {
 		was, _ := before.(*corev1.Node)
 		is, _ := now.(*corev1.Node)
 		if was == nil || is == nil || was.Spec.Unschedulable != is.Spec.Unschedulable ||
-			!maps.Equal(was.Annotations, is.Annotations) {
+			was.Annotations[lansAnnotation] != is.Annotations[lansAnnotation] {
 			changed(now)
 		}
 	}}

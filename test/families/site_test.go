@@ -253,10 +253,12 @@ func (w world) siteMoves() {
 
 	drained := w.holder("h1")
 	w.sh("h1", "rookery drain "+drained+" --ignore-daemonsets --delete-emptydir-data")
-	last := w.holder("h1")
-	if last == drained {
-		w.t.Errorf("%s is drained, and holds the address", drained)
-	}
+	labtest.Eventually(w.t, time.Minute, func() error {
+		if w.holder("h1") == drained {
+			return fmt.Errorf("%s is drained, and holds the address", drained)
+		}
+		return nil
+	})
 
 	// The drained peer is left alone, without a quorum.
 	w.silence("crash of all but", func(ctx context.Context, _ string) error {

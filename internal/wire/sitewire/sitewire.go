@@ -12,7 +12,7 @@ const (
 	Unready   Rank = 0  // it would not answer, and makes no claim
 	Stopping  Rank = 10 // its daemon or its machine is about to stop
 	Unfit     Rank = 20 // it cannot do its work
-	Reluctant Rank = 30 // it is drained, cannot be dialled, or serves no Ingress
+	Reluctant Rank = 30 // it is cordoned, cannot be dialled, or serves no Ingress
 	Ready     Rank = 40
 )
 
