@@ -86,3 +86,23 @@ func TestTwoPeersPromoteNoCopy(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+func TestAddressNote(t *testing.T) {
+	two := []admin.PeerInfo{{Name: "h1", State: admin.Alive}, {Name: "h2", State: admin.Alive}}
+	at := func(standby ...string) []admin.SiteAddress {
+		return []admin.SiteAddress{{Address: "192.0.2.5", Holder: "h1", Standby: standby}}
+	}
+	for name, c := range map[string]struct {
+		status admin.Status
+		want   string
+	}{
+		"one machine":     {admin.Status{Peers: two[:1]}, ""},
+		"no address":      {admin.Status{Peers: two}, "rookery settings set site-address="},
+		"only its holder": {admin.Status{Peers: two, Addresses: at()}, "192.0.2.5 would not survive the loss of h1"},
+		"a standby":       {admin.Status{Peers: two, Addresses: at("h2")}, ""},
+	} {
+		if got := AddressNote(c.status); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -91,13 +91,18 @@ func Ask(ctx context.Context, l *lab.Lab, host, note string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return AskAt(ctx, l, h.IP, note)
+}
+
+// AskAt is [Ask] at any address.
+func AskAt(ctx context.Context, l *lab.Lab, address, note string) (string, error) {
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond) // sooner than the kernel would send the SYN again
 		defer cancel()
 		return l.DialFrom(ctx, lab.Client, network, address)
 	}
 	client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: 10 * time.Second}
-	url := "http://" + net.JoinHostPort(h.IP, port) + "/cgi-bin/notes?" + note
+	url := "http://" + net.JoinHostPort(address, port) + "/cgi-bin/notes?" + note
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return "", err
