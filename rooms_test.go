@@ -76,9 +76,10 @@ var annexes = map[string][]string{
 	"volume/freeze":      {"runtime"},                                                                      // pods are frozen for a snapshot
 	"volume/transfer":    {"blobstore"},                                                                    // archives are stored elsewhere
 
-	"internal/backup/backups":  {"blobstore", "keyring", "raftstore", "volume", "internal/apiserver/reply"}, // stores and serves the schedule
-	"internal/compose/folders": {"cluster", "follow", "runtime", "internal/apiserver/reply"},                // follows claims; a mount may ask any peer
-	"internal/copies/mounts":   {"internal/apiserver/reply"},                                                // serves the files of volumes
+	"internal/backup/backups":     {"blobstore", "keyring", "raftstore", "volume", "internal/apiserver/reply"}, // stores and serves the schedule
+	"internal/cluster/siteconfig": {"keyring", "raftstore"},                                                    // stores the site's settings
+	"internal/compose/folders":    {"cluster", "follow", "runtime", "internal/apiserver/reply"},                // follows claims; a mount may ask any peer
+	"internal/copies/mounts":      {"internal/apiserver/reply"},                                                // serves the files of volumes
 
 	"internal/operation/executor": {"volume"},              // writes its orders
 	"internal/operation/runner":   {"raftstore", "volume"}, // stores records, and calls the executor

@@ -31,6 +31,8 @@ type JoinOptions struct {
 	Witness    bool // it only votes, and gets no key to sign with
 	// Keys puts the keys of the cluster's Secrets on the disk, if there are any for this machine.
 	Keys func(encoded []byte) error
+	// Settings does the same with the site's settings. nil: they are not kept.
+	Settings func(encoded []byte) error
 }
 
 // Joined is what a join gives: the identity, which is on disk, and the records.
@@ -116,6 +118,11 @@ func Join(ctx context.Context, host, token string, o JoinOptions) (*Joined, erro
 	}
 	if len(res.Keys) > 0 && !o.Witness {
 		if err := o.Keys(res.Keys); err != nil {
+			return nil, err
+		}
+	}
+	if len(res.Settings) > 0 && o.Settings != nil {
+		if err := o.Settings(res.Settings); err != nil {
 			return nil, err
 		}
 	}

@@ -40,6 +40,8 @@ type joinResponse struct {
 	Peers  []Peer          `json:"peers"` // all records, addresses as they are now
 	// Keys is the file of keys that Secrets are encrypted with.
 	Keys []byte `json:"keys,omitempty"`
+	// Settings are the site's, for the first start.
+	Settings []byte `json:"settings,omitempty"`
 }
 
 // joinFailure is the body of a refusal. Code is for programs, Message for people.

@@ -31,7 +31,9 @@ type JoinHandler struct {
 	Current func(name string) (netip.Addr, bool)
 	// Keys is the file of keys that Secrets are encrypted with. nil: there is none.
 	Keys func() ([]byte, error)
-	Log  *slog.Logger
+	// Settings are the site's, encoded. nil: there are none.
+	Settings func() ([]byte, error)
+	Log      *slog.Logger
 
 	// Guessing 160 bits is hopeless at any rate; limit keeps the log and the leader from being flooded.
 	limit throttle.Limit
@@ -117,6 +119,9 @@ func (h *JoinHandler) join(ctx context.Context, req joinRequest, from netip.Addr
 	res := &joinResponse{Bundle: *bundle, Peer: p, Peers: peers}
 	if h.Keys != nil && !p.Witness {
 		res.Keys, err = h.Keys()
+	}
+	if h.Settings != nil && !p.Witness && err == nil {
+		res.Settings, err = h.Settings()
 	}
 	return res, err
 }

@@ -3,6 +3,9 @@
 # flag wins over the environment, that over this file. What is commented out
 # shows the default. A key that does not exist is refused. Durations may have days
 # (1d). `rookery check` judges this file.
+#
+# Settings that are the same on every peer are better stored in the cluster, with
+# `rookery settings set KEY=VALUE`. A value in this file wins over that.
 
 # This peer's name, unique in the cluster: lower case letters, digits and dashes.
 # Default: the hostname at the first start. The peer keeps that name when the hostname changes.

@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/ingress"
+	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/network"
@@ -59,6 +60,8 @@ type Config struct {
 	Storage node.Storage // Podman's
 	// Program is the daemon's own file, which a signed bundle replaces. nil: none does.
 	Program *selfupdate.Program
+	// Settings lets the daemon follow the site's stored settings. nil: it ignores them.
+	Settings *siteconfig.Daemon
 	// Diagnosis is the daemon's settings, versions and log, for a report.
 	Diagnosis func(context.Context) admin.Diagnosis
 	// WireGuard is the command that carries packets where the kernel has no WireGuard.

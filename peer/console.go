@@ -40,6 +40,9 @@ func consoleRoutes(p *Peer, own *admin.Server, off switchoff.Site) http.Handler 
 	sourceverbs.Register(mux, as)
 
 	users.Register(mux, as, p.api, p.roster.Consoles)
+	if p.settings != nil {
+		p.settings.Register(mux)
+	}
 
 	return mux
 }

@@ -64,8 +64,9 @@ func (p *Peer) serve(ctx context.Context) error {
 		},
 		Join: &cluster.JoinHandler{
 			Identity: p.id, Registry: p.registry, Tokens: tokens, Current: p.addresses.Current,
-			Keys: func() ([]byte, error) { return keyring.Encode(p.keys.Keys()) },
-			Log:  p.log.With("component", "cluster"),
+			Keys:     func() ([]byte, error) { return keyring.Encode(p.keys.Keys()) },
+			Settings: settingsStore(p).ForJoin,
+			Log:      p.log.With("component", "cluster"),
 		},
 		API: p.api.Handler(), Console: p.lanCA.Offer(console.Handler()), Agent: p.agent.Handler(),
 		Copies: p.volumes.Copier.Handler(), Images: p.images.Handler(p.agent.OfferImage),

@@ -110,6 +110,7 @@ func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 	}
 	p.composeFront()
 	p.operations = newOperations(g.ctx, p)
+	p.settings = newSettings(p)
 	if err := p.composeStatus(); err != nil {
 		return err
 	}
@@ -153,6 +154,9 @@ func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 	g.start("problems", p.monitor.Run)
 	g.start("alerts", p.alerts.Run)
 	g.start("settings of alerts", p.alertFeed.Run)
+	if p.settings != nil {
+		g.start("settings of the site", p.settings.Run)
+	}
 	ready(time.Since(p.started).Round(time.Millisecond))
 	<-g.ctx.Done()
 	return nil

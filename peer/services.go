@@ -26,6 +26,7 @@ import (
 	"github.com/rundigitalplatform/rookery/network/services"
 	"github.com/rundigitalplatform/rookery/peer/alerting"
 	"github.com/rundigitalplatform/rookery/peer/front"
+	"github.com/rundigitalplatform/rookery/peer/internal/sitesettings"
 	"github.com/rundigitalplatform/rookery/peer/monitor"
 	"github.com/rundigitalplatform/rookery/peer/netcheck"
 	"github.com/rundigitalplatform/rookery/peer/status/collect"
@@ -43,6 +44,7 @@ type outward struct {
 	netcheck  *netcheck.Checker
 
 	operations operations
+	settings   *sitesettings.Keeper // nil: see [Config.Settings]
 
 	collector *collect.Collector
 	monitor   *monitor.Monitor

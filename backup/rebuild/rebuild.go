@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -100,8 +101,12 @@ func Restore(dir string, keysTo keyring.File, name string, addrs []netip.Addr, b
 			return err
 		}
 	}
+	settings, err := restoreSettings(dir, b, keys)
+	if err != nil {
+		return err
+	}
 	restored := func(kv *raftstore.KV) (*raftstore.KV, error) {
-		if kv = keyring.Restored(kv, keys); kv == nil {
+		if kv = keyring.Restored(kv, keys); kv == nil || siteconfig.Owns(kv.Key) {
 			return nil, nil
 		}
 		if kv, err = withoutCheckpoints(kv); kv == nil || err != nil {
@@ -119,7 +124,8 @@ func Restore(dir string, keysTo keyring.File, name string, addrs []netip.Addr, b
 		return cluster.Restored(kv)
 	}
 	series := &raftstore.KV{Key: backup.SeriesKey, Value: fmt.Appendf(nil, "%08x", rand.Uint32())}
-	err = raftstore.ImportWith(raftstore.Config{Name: name, Dir: raft}, bytes.NewReader(b.State), restored, series)
+	err = raftstore.ImportWith(raftstore.Config{Name: name, Dir: raft}, bytes.NewReader(b.State), restored,
+		append(settings, series)...)
 	if err != nil {
 		return err
 	}

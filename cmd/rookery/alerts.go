@@ -29,7 +29,7 @@ func (c *config) alertSettings() (*notify.Settings, error) {
 	if err != nil {
 		return nil, fmt.Errorf("alerts-file: %w", err)
 	}
-	settings, err := notify.Parse(text, os.ReadFile)
+	settings, err := notify.Parse(text, c.readIncluded("alerts-file"))
 	if err != nil {
 		return nil, fmt.Errorf("alerts-file %s: %w", c.AlertsFile, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
 )
 
 // foundedMark is there from before a new cluster's identity is made until its
@@ -161,6 +162,7 @@ func joinCluster(ctx context.Context, cfg config, addr netip.Addr, log *slog.Log
 		joined, err := cluster.Join(ctx, host, cfg.Token, cluster.JoinOptions{
 			Dir: cfg.DataDir, Name: cfg.Name, Address: addr, Port: cfg.Port, GossipPort: cfg.GossipPort,
 			Version: version, Witness: cfg.Witness, Keys: cfg.keepKeys,
+			Settings: func(encoded []byte) error { return siteconfig.Joined(cfg.DataDir, encoded) },
 		})
 		if err == nil {
 			log.Info("joined the cluster", "through", host, "podCIDR", joined.Self.PodCIDR)

@@ -54,6 +54,7 @@ func readConfig() (c config, err error) {
 	c.flags(f)
 	path, explicit := configPath()
 	err = load(f, path, explicit, os.Environ())
+	c.given = givenSettings(f)
 	return c, err
 }
 

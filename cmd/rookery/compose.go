@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"os"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
+	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
 )
 
 const composeVerb = "compose"
@@ -52,7 +54,7 @@ func carriedEnv() []string {
 	if id, err := identity.Load(c.DataDir); err == nil { // else there is no peer, or this user may not know
 		env = append(env, handover.Peer+"="+id.Name())
 		if os.Geteuid() == 0 {
-			env = append(env, handover.DataDir+"="+c.DataDir, handover.Folders+"="+c.ComposeFolders)
+			env = append(env, handover.DataDir+"="+c.DataDir, handover.Folders+"="+c.composeFolders())
 		}
 	}
 	if path, ok := localKubeconfig(); ok && os.Getenv("KUBECONFIG") == "" {
@@ -62,4 +64,11 @@ func carriedEnv() []string {
 		env = append(env, handover.NoCluster+"="+errNoCluster().Error())
 	}
 	return env
+}
+
+// composeFolders is that setting, also if it is the site's. A copy that cannot be read is the daemon's to write again.
+func (c *config) composeFolders() string {
+	const key = "compose-folders"
+	kept, _ := siteconfig.ReadCopy(c.DataDir)
+	return cmp.Or(c.given[key], kept.Site.Values[key].Text, c.ComposeFolders)
 }

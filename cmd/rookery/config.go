@@ -20,7 +20,8 @@ const (
 
 // config is how a peer is set up. Every value is a flag of `rookery up`, a key
 // of the configuration file and an environment variable (data-dir is
-// ROOKERY_DATA_DIR); a flag wins over the environment, that over the file.
+// ROOKERY_DATA_DIR); a flag wins over the environment, that over the file,
+// and that over what the cluster stores of the site's settings.
 // configs/rookery.yaml explains each.
 type config struct {
 	Name             string
@@ -63,6 +64,8 @@ type config struct {
 
 	typed    map[string]string // no setting: those of given that are flags
 	inEffect map[string]string // no setting: see [settingsInEffect]
+
+	site siteState // no setting
 
 	unread   error // no setting: what the configuration file has that was not read
 	checking bool  // no setting: `check` asks, so nothing is at stake if a mistake is fatal
@@ -112,6 +115,12 @@ const (
 	groupPeer    = "This peer"
 	groupJoining = "Joining a cluster"
 	groupCluster = "A new cluster"
+
+	groupServices = "Services"
+	groupDNS      = "DNS"
+	groupIngress  = "Ingress and certificates"
+	groupBackups  = "Backups"
+	groupOIDC     = "OpenID Connect"
 )
 
 // flags declares every setting once: name, default, meaning and group. Help and docs/reference/configuration.md have
@@ -122,16 +131,17 @@ func (c *config) flags(f *pflag.FlagSet) {
 	declare(f, groupJoining, c.joinFlags)
 	declare(f, groupCluster, c.clusterConfig.flags)
 	declare(f, "Ports", c.portsConfig.flags)
-	declare(f, "Services", c.serviceFlags)
-	declare(f, "DNS", c.Names.flags)
-	declare(f, "Ingress and certificates", c.Ingress.flags)
+	declare(f, groupServices, c.serviceFlags)
+	declare(f, groupDNS, c.Names.flags)
+	declare(f, groupIngress, c.Ingress.flags)
 	declare(f, "Pods and volumes", c.podFlags)
 	declare(f, "Resources and eviction", c.Resources.flags)
 	declare(f, "Images and runtimes", c.Images.flags)
-	declare(f, "Backups", c.Backup.flags)
+	declare(f, groupBackups, c.Backup.flags)
 	declare(f, "Encryption of Secrets", c.Keys.flags)
 	declare(f, "Logs and alerts", c.logFlags)
-	declare(f, "OpenID Connect", c.OIDC.flags)
+	declare(f, groupOIDC, c.OIDC.flags)
+	markSiteSettings(f)
 }
 
 // declare adds the settings of one group to f, and has their lists take spaces.

@@ -22,6 +22,16 @@ import (
 
 // read fills the configuration from all its sources, and refuses one that cannot work on any machine.
 func (c *config) read(flags *pflag.FlagSet) error {
+	if err := c.readOwn(flags); err != nil {
+		return err
+	}
+	c.takeStored()
+	path, _ := configPath()
+	return c.asWritten(c.validate(), path)
+}
+
+// readOwn fills the configuration from this machine's flags, environment and file.
+func (c *config) readOwn(flags *pflag.FlagSet) error {
 	path, explicit := configPath()
 	c.typed = givenSettings(flags)
 	text, err := loadText(flags, path, explicit, os.Environ())
@@ -33,7 +43,8 @@ func (c *config) read(flags *pflag.FlagSet) error {
 	c.given = givenSettings(flags)
 	c.keepName(flags)
 	c.inEffect = settingsInEffect(flags)
-	return c.asWritten(c.validate(), path)
+	c.site.own = c.ownSiteSettings(flags)
+	return nil
 }
 
 var flagInText = regexp.MustCompile(`--[a-z][a-z0-9-]*=?`)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -64,11 +63,10 @@ func referenceRow(setting *pflag.Flag) string {
 	} else if setting.DefValue != "" {
 		initial = "`" + setting.DefValue + "`"
 	}
-	kind := setting.Value.Type()
-	if strings.Contains(kind, "int") {
-		kind = "integer"
+	kind := typeOf(setting)
+	if ofSite(setting) && setting.Annotations[siteAnnotation][0] == "" {
+		kind += ", site"
 	}
-	kind = cmp.Or(map[string]string{"bool": "boolean"}[kind], kind)
 	return fmt.Sprintf("| `%s` | `--%[1]s`<br>`%s` | %s | %s | %s |\n",
 		setting.Name, variableOf(setting.Name), kind, initial, markdown(meaning))
 }

@@ -91,8 +91,8 @@ func describeLANCA(ca *x509.Certificate) string {
 	fingerprint := strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(ca.Raw)), " ", ":")
 	text := fmt.Sprintf("%s is for %s.\nSHA-256: %s\n", ca.Subject.CommonName, scope, fingerprint)
 	if scope.Zone == "" {
-		text += "It covers the console, but no host of an Ingress, since lan-zone is not set. For those, set lan-zone on\n" +
-			"every peer, restart them, and import what this command prints then.\n"
+		text += "It covers the console, but no host of an Ingress, since lan-zone is not set. For those, run\n" +
+			"`rookery settings set lan-zone=home.arpa`, and import what this command prints then.\n"
 	}
 	return text
 }

@@ -70,7 +70,7 @@ func rootCommand() *cobra.Command {
 	root.SetHelpCommand(help)
 	group("This machine", cli.Local(upCommand()), initCommand(), joinCommand(), cli.Local(downCommand()),
 		cli.Local(checkCommand()), cli.Local(resetCommand()))
-	group("The cluster's machines", tokenCommand(), peersCommand(), upgradeCommand(), rebalanceCommand(), bundleCommand())
+	group("The cluster's machines", tokenCommand(), peersCommand(), settingsCommand(), upgradeCommand(), rebalanceCommand(), bundleCommand())
 	group("Health and troubleshooting", statusCommand(), problemsCommand(), alertsCommand(), usageCommand(),
 		crashesCommand(), netCommand(), reportCommand())
 	group("Applications", composeCommand(), syncCommand(), helmCommand())

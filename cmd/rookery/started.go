@@ -71,6 +71,9 @@ func (c *config) runsAsAsked(pid int) error {
 	}
 	var others []string
 	for _, key := range slices.Sorted(maps.Keys(c.given)) {
+		if _, stored := c.site.stored[key]; stored { // the daemon follows those by itself
+			continue
+		}
 		if has, noted := running.Settings[key]; noted && running.Process == pid && has != c.inEffect[key] {
 			others = append(others, fmt.Sprintf("%s is %q, not %q", key, has, c.inEffect[key]))
 		}

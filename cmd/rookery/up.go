@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -57,6 +58,7 @@ its images are loaded, and its manifests are applied once the API is ready.
 
 Each setting below is also a key of ` + defaultConfig + ` and an environment variable
 (--data-dir is data-dir and ROOKERY_DATA_DIR). A flag wins over the environment, and that over the file.
+Those that all peers share are better stored in the cluster, with 'rookery settings set'.
 Settings are read at the start: --detach fails if the peer runs already with others than those given.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			// A service may have the flags of its join in its command line for good.
@@ -117,7 +119,7 @@ func up(ctx context.Context, cfg config, ready func()) error {
 }
 
 // runPeer looks before it leaps, becomes somebody, and runs.
-func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready func()) error {
+func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready func()) (err error) {
 	level, err := cfg.level()
 	if err != nil {
 		return err
@@ -162,12 +164,24 @@ func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready
 		return err
 	}
 	keepSpares(id, log)
+	cfg.takeStored() // again: a join has brought them
+	defer cfg.site.files.close()
+	if err := cfg.validate(); err != nil {
+		return err
+	}
 	cfg.noteStart(log)
+	var started atomic.Bool
+	failed := cfg.beginTrial(program.Restart, log)
+	defer func() {
+		if err != nil && !started.Load() {
+			failed(err)
+		}
+	}()
 	settled, err := cfg.peer(id, kept, addr, log)
 	if err != nil {
 		return err
 	}
-	settled.Program = program
+	settled.Program, settled.Settings = program, cfg.siteDaemon(program)
 	p, err := peer.New(settled)
 	if err != nil {
 		return err
@@ -181,6 +195,7 @@ func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready
 		}
 	}
 	err = p.Run(ctx, func(took time.Duration) {
+		started.Store(true)
 		log.Info("ready", "peer", id.Name(), "address", addr, "port", cfg.Port, "took", took, "kubeconfig", id.KubeconfigPath())
 		if err := daemon.Notify("READY=1"); err != nil {
 			log.Warn("systemd was not told that we are ready", "err", err)

@@ -95,7 +95,7 @@ func orderOf(m Merged, l member, asked bool, byDNS func(string) bool) (out Order
 const NoWildcards = "a wildcard host needs the challenge dns-01, and ingress-acme-dns is not set for its domain"
 
 // NoIssuer says why no certificate at all is ordered.
-const NoIssuer = "no issuer is configured; set ingress-acme on every peer, and restart them"
+const NoIssuer = "no issuer is configured; run `rookery settings set ingress-acme=URL`"
 
 // awaited says of a Secret that is not there what is known of its certificate by ACME; "": none is asked for.
 func (o Objects) awaited(l *listener) string {

@@ -35,7 +35,7 @@ func (o Objects) clients(l *listener) {
 	}
 	if l.gateway.front == nil {
 		l.accepted = wrong{gw.ListenerReasonUnsupportedValue, "spec.tls.frontend: client certificates are verified only " +
-			"if the Gateway has an address of its own: set load-balancer-addresses in the peers' configuration"}
+			"if the Gateway has an address of its own: run `rookery settings set load-balancer-addresses=FIRST-LAST`"}
 		return
 	}
 	l.asks = &Clients{Insecure: v.Mode == gw.AllowInsecureFallback}

@@ -20,14 +20,20 @@ func (p *Program) Run(ctx context.Context, daemon func(context.Context) error) e
 	defer stop()
 	p.stop = stop
 	err := daemon(running)
-	if !p.replaced.Load() || ctx.Err() != nil {
+	if !p.replaced.Load() && !p.restarts.Load() || ctx.Err() != nil {
 		return err
 	}
 	if err != nil { // a failure to stop cleanly is no reason to stay down
 		fmt.Fprintln(os.Stderr, "rookery:", err)
 	}
 	err = syscall.Exec(p.Path, append([]string{p.Path}, p.Args...), append(os.Environ(), restarted+"=1"))
-	return fmt.Errorf("start the updated %s: %w", p.Path, err)
+	return fmt.Errorf("start %s again: %w", p.Path, err)
+}
+
+// Restart ends the daemon of [Program.Run], which then starts the program again as after an update. It does not block.
+func (p *Program) Restart() {
+	p.restarts.Store(true)
+	p.stop()
 }
 
 // Resumed reports whether this process has come from [Program.Run]. If so, it waits in the background for the children

@@ -37,6 +37,7 @@ type Program struct {
 
 	replacing sync.Mutex
 	replaced  atomic.Bool
+	restarts  atomic.Bool
 	stop      func() // ends the daemon
 }
 

@@ -52,6 +52,8 @@ func consoleRoutes() []route {
 		{"GET " + v1 + "outage", admins, quiet},
 		{"POST " + v1 + "outage", admins, audited}, // by `rookery down`
 		{"POST " + v1 + "off", admins, audited},
+		{"GET " + v1 + "settings", admins, quiet}, // without their secrets
+		{"POST " + v1 + "settings", admins, audited},
 		{"POST " + inNamespace + "sources/{name}/undo", users, audited},
 		{"DELETE " + inNamespace + "sources/{name}", users, audited},
 	}

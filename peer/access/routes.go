@@ -119,6 +119,7 @@ func peerRoutes() []route {
 		{v1 + "lease", peers, quiet},
 		{"GET " + v1 + "stopping", peers, quiet},
 		{"POST " + v1 + "backup-schedule/probe", peers, quiet},
+		{"POST " + v1 + "settings/check", peers, quiet},
 		{v1 + "backup-files/{to}", peers, quiet}, // a user's request is in the log where it came in
 		{"POST " + v1 + "alerts/exchange", both, quiet},
 		{"POST " + v1 + "alerts/relay", both, quiet},

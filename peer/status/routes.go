@@ -68,7 +68,7 @@ func (c comparison) services(sets []workload) (all []admin.Problem) {
 func (c comparison) noAddress(s *corev1.Service) admin.Problem {
 	p := admin.Problem{
 		ID: "address", Early: admin.Hidden, What: reasoned("has no address on the LAN", c.warning(s)),
-		Do: "add a free LAN address to load-balancer-addresses on every peer, or make it a NodePort: " +
+		Do: "add a free LAN address to load-balancer-addresses with `rookery settings set`, or make it a NodePort: " +
 			command("patch service", s, `-p '{"spec":{"type":"NodePort"}}'`),
 	}
 	if s.Spec.LoadBalancerIP != "" {

@@ -1,8 +1,8 @@
 // The pages, by the first part of their address, and the navigation that leads to them.
 
 import {
-  Bell, Boxes, Database, FileCog, GitBranch, KeyRound, LayoutDashboard, Package, Rocket, Server, Shapes, TriangleAlert,
-  type LucideIcon,
+  Bell, Boxes, Database, FileCog, GitBranch, Globe, KeyRound, LayoutDashboard, Package, Rocket, Server, Shapes,
+  TriangleAlert, type LucideIcon,
 } from "lucide-preact";
 import { h, type ComponentChildren } from "preact";
 import * as kinds from "../api/kinds";
@@ -47,6 +47,7 @@ export const routes = new Map<string, Route>(Object.entries({
   images: { page: lazy(async () => (await import("../pages/images")).Images) },
   sources: { page: lazy(async () => (await import("../pages/sources")).Sources) },
   source: { page: lazy(async () => (await import("../pages/sources")).Source), under: "sources", depth: 2 },
+  settings: { page: lazy(async () => (await import("../pages/settings")).Settings) },
   alerts: { page: lazy(async () => (await import("../pages/alerts")).Alerts) },
   users: { page: lazy(async () => (await import("../pages/users")).Users) },
   // Addresses of earlier versions.
@@ -90,6 +91,7 @@ export const navigation: { title?: string; entries: Entry[] }[] = [
     title: "Site",
     entries: [
       { route: "machines", label: "Machines", icon: Server, offered: (_, cluster) => cluster.may("list", kinds.nodes) },
+      { route: "settings", label: "Site settings", icon: Globe, offered: (here) => here.admin },
       { route: "alerts", label: "Alerts", icon: Bell, offered: (here) => here.admin },
       { route: "users", label: "Users", icon: KeyRound, offered: (here) => here.admin },
       { route: "users", label: "Your account", icon: KeyRound, offered: (here) => !here.admin && user.value?.kind === "session" },
