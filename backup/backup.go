@@ -3,7 +3,7 @@
 // Package take makes a backup, and packages restore and rebuild restore one.
 //
 // A backup is a tar file, compressed with zstd, and then encrypted with age if there is a [Key]. The files of volumes follow
-// the state; programs that do not know them read what is before.
+// the state, and images follow those; programs that do not know them read what is before.
 package backup
 
 import (
@@ -24,7 +24,7 @@ const (
 	resticFormat = 3
 )
 
-// The parts of the file, in this order. The last one may be missing if no volumes follow.
+// The parts of the file, in this order. The last one may be missing if nothing follows.
 const (
 	infoPart, identityPart, statePart, keysPart = "backup.json", "identity.json", "state", "secrets-keys.yaml"
 )
@@ -49,6 +49,8 @@ type Info struct {
 	Volumes []Volume `json:"volumes,omitempty"`
 	// Restic has the files of Volumes; nil: they are in this file.
 	Restic *Repository `json:"restic,omitempty"`
+	// Images are those that no registry may have; nil: an earlier version made it, which did not look for them.
+	Images *Images `json:"images,omitempty"`
 	// Sum is the checksum of the identity, the state and the keys, for [Salvage]; "": an earlier version made it.
 	Sum string `json:"crc64,omitempty"`
 }
@@ -77,6 +79,9 @@ type Backup struct {
 	// Files opens a tar archive of a volume's files to be written; needed for Volumes, unless Restic has them. If it fails, or reading does,
 	// the backup is made without them, and the volume says why.
 	Files func(Volume) (io.ReadCloser, error)
+	// Blobs opens a layer, or the configuration of an image; needed if Images are Saved. If it fails, or reading does,
+	// the backup is made without that image, which says why.
+	Blobs func(blob Blob, config bool) (io.ReadCloser, error)
 	// Deleted is asked when the files of a volume cannot be read: whether it has been deleted meanwhile. nil: none is.
 	Deleted func(Volume) (bool, error)
 	// Current lists the volumes as they are now, for [Backup.NoteUnsettled]; nil: that is not asked.
@@ -90,7 +95,7 @@ func (b *Backup) Write(w io.Writer, key *Key) (err error) {
 		return err
 	}
 	level := zstd.SpeedDefault
-	if len(b.inside()) > 0 {
+	if len(b.inside())+len(b.Images.saved()) > 0 {
 		level = zstd.SpeedFastest
 	}
 	z, err := zstd.NewWriter(sealed, zstd.WithEncoderCRC(true), zstd.WithEncoderLevel(level))
@@ -114,7 +119,7 @@ func (b *Backup) Write(w io.Writer, key *Key) (err error) {
 		name string
 		data []byte
 	}{{infoPart, append(info, '\n')}, {identityPart, b.Identity}, {statePart, b.State}, {keysPart, b.Keys}} {
-		if part.name == keysPart && len(part.data) == 0 && len(b.Volumes) == 0 {
+		if part.name == keysPart && len(part.data) == 0 && len(b.Volumes)+len(b.Images.saved()) == 0 {
 			continue
 		}
 		if err := b.writePart(t, part.name, part.data); err != nil {
@@ -122,6 +127,9 @@ func (b *Backup) Write(w io.Writer, key *Key) (err error) {
 		}
 	}
 	if err := b.writeVolumes(t); err != nil {
+		return err
+	}
+	if err := b.writeImages(t); err != nil {
 		return err
 	}
 	return errors.Join(t.Close(), z.Close(), sealed.Close())
@@ -134,6 +142,9 @@ func (b *Backup) Open(key *Key) (file io.ReadCloser, atMost int64) {
 	atMost = int64(len(b.State)+len(b.Identity)+len(b.Keys)) + 1<<20
 	for _, v := range b.inside() {
 		atMost += 2 * max(v.Size, v.Used) // files may not be compressible, and a local volume may have more than its claim says
+	}
+	for _, blob := range b.Images.blobs() {
+		atMost += blob.Size + blob.Size/100 + 4<<10
 	}
 	go func() { w.CloseWithError(b.Write(w, key)) }()
 	return r, atMost

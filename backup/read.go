@@ -65,6 +65,8 @@ type Visitor struct {
 	State func(io.Reader) error
 	// Volume is called as by [ReadVolumes].
 	Volume func(v Volume, files io.Reader) error
+	// Blob gets each one of the images. Whether it is whole is known from [Image.Lacks] at the end, or by its digest.
+	Blob func(blob Blob, content io.Reader) error
 }
 
 // Scan reads the whole file in bounded memory, and fails unless it is whole. The result has no State.
@@ -112,12 +114,15 @@ func scan(r io.Reader, key *Key, visit Visitor, salvage bool) (*Backup, error) {
 		}
 	}
 	if salvage {
-		if err := b.salvageVolumes(t, head, visit.Volume); err != nil {
+		if err := b.salvageRest(t, head, visit); err != nil {
 			return nil, err
 		}
 		return b, nil
 	}
 	if err := b.readVolumes(t, visit.Volume); err != nil {
+		return nil, err
+	}
+	if err := b.readImages(t, visit.Blob); err != nil {
 		return nil, err
 	}
 	if _, err := io.Copy(io.Discard, z); err != nil { // the checksum is at the end
@@ -167,8 +172,8 @@ func (i *Info) decode(data []byte) error {
 	if err := json.Unmarshal(data, i); err != nil {
 		return err
 	}
-	if len(i.Volumes) > maxVolumes {
-		return errors.New("it has more volumes than any backup")
+	if len(i.Volumes) > maxVolumes || i.Images != nil && len(i.Images.List) > maxVolumes {
+		return errors.New("it has more volumes or images than any backup")
 	}
 	return nil
 }

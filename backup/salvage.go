@@ -10,7 +10,7 @@ import (
 
 var errChecksum = errors.New("the checksum does not match")
 
-// Salvage is [Scan] for a damaged file. A volume that cannot be read whole says so in its Lacks, and reading goes on
+// Salvage is [Scan] for a damaged file. A volume or image that cannot be read whole says so in its Lacks, and reading goes on
 // with the next one if the file allows. It fails if the identity or the state is damaged, as far as that can be told:
 // see [Backup.StateUnchecked].
 func Salvage(r io.Reader, key *Key, visit Visitor) (*Backup, error) { return scan(r, key, visit, true) }
@@ -23,8 +23,8 @@ func sumOf(parts ...[]byte) string {
 	return fmt.Sprintf("%x", check.Sum(nil))
 }
 
-// salvageVolumes is readVolumes for [Salvage]. head has been given the parts that [Info.Sum] is of.
-func (b *Backup) salvageVolumes(t *tar.Reader, head hash.Hash, each func(v Volume, files io.Reader) error) error {
+// salvageRest is readVolumes and readImages for [Salvage]. head has been given the parts that [Info.Sum] is of.
+func (b *Backup) salvageRest(t *tar.Reader, head hash.Hash, visit Visitor) error {
 	if b.Sum != "" && b.Sum != fmt.Sprintf("%x", head.Sum(nil)) {
 		return errors.New("the state of the cluster in the backup is damaged: use another backup")
 	}
@@ -37,14 +37,20 @@ func (b *Backup) salvageVolumes(t *tar.Reader, head hash.Hash, each func(v Volum
 			continue
 		}
 		f := &files{tar: t, volume: v, sum: sum()}
-		if f.err = f.next(); f.err == nil && each != nil {
-			if err := each(*v, f); err != nil {
+		if f.err = f.next(); f.err == nil && visit.Volume != nil {
+			if err := visit.Volume(*v, f); err != nil {
 				return err
 			}
 		}
 		if _, err := io.Copy(io.Discard, f); errors.Is(err, ErrDamaged) {
 			v.Lacks, lost = "they are damaged or cut off", !errors.Is(err, errChecksum)
 		}
+	}
+	if lost {
+		t = nil
+	}
+	if err := b.readImages(t, visit.Blob); !errors.Is(err, ErrDamaged) { // else the images say what they lack
+		return err
 	}
 	return nil
 }

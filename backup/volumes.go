@@ -37,7 +37,7 @@ type Volume struct {
 	Unsettled string `json:"unsettled,omitempty"`
 }
 
-// Lacking is an error that names the volumes whose files are not in the backup; nil: it has all that were to be there. Of one that
+// Lacking is an error that names the volumes and images that are not in the backup; nil: it has all that were to be there. Of one that
 // is being made, it is known when it has been read to its end.
 func (b *Backup) Lacking() error {
 	var errs []error
@@ -46,6 +46,11 @@ func (b *Backup) Lacking() error {
 			errs = append(errs, fmt.Errorf("the backup lacks the files of claim %s: %s", v.Claim, v.Lacks))
 		} else if flaw := v.Flaw(); flaw != "" {
 			errs = append(errs, errors.New(flaw))
+		}
+	}
+	for _, image := range b.Images.saved() {
+		if image.Lacks != "" {
+			errs = append(errs, fmt.Errorf("the backup lacks the image %s: %s", image, image.Lacks))
 		}
 	}
 	return errors.Join(errs...)

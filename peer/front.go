@@ -39,6 +39,7 @@ func (p *Peer) serve(ctx context.Context) error {
 		Net:     admin.Net{Service: p.netcheck.Service, Check: p.netcheck.Check},
 		Images: admin.Images{
 			Load: p.agent.LoadImage, List: images.List(p.id.Name(), p.agent), Newer: p.imageUpdates.Newer, Spool: p.cfg.DataDir,
+			Open: imagesForBackup(p).Open,
 		},
 		Site: siteOf(p),
 		Remote: func(name string) (*url.URL, http.RoundTripper, error) {

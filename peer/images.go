@@ -8,6 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/dynamic"
 
+	"github.com/rundigitalplatform/rookery/node/images/exchange"
+	"github.com/rundigitalplatform/rookery/peer/images"
 	"github.com/rundigitalplatform/rookery/peer/imageupdate"
 	"github.com/rundigitalplatform/rookery/peer/site"
 )
@@ -18,6 +20,23 @@ func siteOf(p *Peer) *site.Server {
 		Self: p.id.Name(), Peers: p.roster.Info, Remote: p.remote.Admin, Images: p.agent, Ahead: p.agent,
 		Ports: p.balancer.Survey, Room: func() (map[string]int64, error) { return p.volumes.Room() },
 		ImageAllowed: p.agent.ImageAllowed,
+	}
+}
+
+func newImageExchange(p *Peer) *exchange.Exchange {
+	sources := images.Sources{
+		Self: p.id.Name(), Records: p.registry.Peers, Alive: p.live.Alive,
+		Nodes: p.api.Informers().Core().V1().Nodes().Lister(), Log: p.log,
+	}
+	return exchange.New(exchange.Config{
+		Name: p.id.Name(), Engine: p.cfg.Engine, Peers: sources.For, Do: p.remote.Do, Logger: p.log.With("component", "node"),
+	})
+}
+
+func imagesForBackup(p *Peer) images.ForBackup {
+	return images.ForBackup{
+		Self: p.id.Name(), Records: p.registry.Peers, Alive: p.live.Alive, Agent: &p.agent, Content: p.cfg.Engine.Content,
+		Exchange: p.images, Log: p.log.With("component", "backup"),
 	}
 }
 

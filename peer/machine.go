@@ -35,7 +35,6 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/addresses"
 	"github.com/rundigitalplatform/rookery/peer/departure"
 	"github.com/rundigitalplatform/rookery/peer/history/sampler"
-	"github.com/rundigitalplatform/rookery/peer/images"
 	"github.com/rundigitalplatform/rookery/peer/shutdown"
 	"github.com/rundigitalplatform/rookery/peer/volumes"
 	"github.com/rundigitalplatform/rookery/rollout/traffic"
@@ -177,8 +176,10 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 			return p.members.Silence()
 		},
 	})
+	p.images = newImageExchange(p)
 	p.taker = take.New(take.Config{
 		Version: cfg.Version, Identity: p.id, Store: p.store, Keys: p.keys, Records: p.registry.Peers, Volumes: p.volumes,
+		Images: imagesForBackup(p),
 	})
 	p.backups = schedule.New(schedule.Config{
 		Self: p.id.Name(), Site: p.backupSite, Taker: p.taker, Store: p.store, ReadBack: readBack, Log: p.log,
@@ -222,13 +223,6 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 	if err != nil {
 		return err
 	}
-	sources := images.Sources{
-		Self: self.Name, Records: p.registry.Peers, Alive: p.live.Alive,
-		Nodes: p.api.Informers().Core().V1().Nodes().Lister(), Log: p.log,
-	}
-	p.images = exchange.New(exchange.Config{
-		Name: self.Name, Engine: cfg.Engine, Peers: sources.For, Do: p.remote.Do, Logger: log,
-	})
 	p.agent.Agent, err = node.New(node.Config{
 		Name: self.Name, Dir: filepath.Join(cfg.DataDir, "pods"), Logs: podlogs.Dir(pods.LogsDir), Logger: log,
 		Client: p.client, Informers: p.api.Informers(), Secrets: p.keys, PullSecrets: pullSecrets, DataDir: cfg.DataDir,

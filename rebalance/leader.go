@@ -17,6 +17,8 @@ const (
 	retryAfter = time.Hour
 	// askedWait is how long a move that was asked for waits for a passing reason, such as the budget after the one before.
 	askedWait = time.Minute
+	// spreadTime is how long a restored site waits for as many nodes as it had. Later, its users expect no interruption.
+	spreadTime = 7 * 24 * time.Hour
 )
 
 // Step is what to do next, in the order of the fields. The zero value is nothing.
@@ -92,13 +94,12 @@ func (l *Leader) Next(f Facts, s State, now time.Time) Step {
 		step.Events = l.wrongSettings(c)
 	}
 	step.Wake = l.wake
-	l.idle = s.Active == nil && !s.Requested() && step.Delete == nil && !away &&
-		!slices.ContainsFunc(slices.Collect(maps.Values(l.nodes)), func(a *arrival) bool { return !a.served })
+	l.idle = s.Active == nil && !s.Requested() && step.Delete == nil && !away && l.allServed()
 	return step
 }
 
 func (l *Leader) next(c *cluster, s State) Step {
-	failures := len(s.Failures)
+	failures, overdue := len(s.Failures), s.Restored != nil && l.lasted("restored", spreadTime)
 	s.Failures = slices.DeleteFunc(s.Failures, func(r Result) bool {
 		return c.workloads[r.Owner] == nil || l.lasted("failure "+string(r.Owner)+r.To, retryAfter)
 	})
@@ -123,7 +124,16 @@ func (l *Leader) next(c *cluster, s State) Step {
 	case s.Requested():
 		return l.beginAsked(c, s)
 	}
-	return l.beginOwn(c, s)
+	step := l.beginOwn(c, s)
+	if step.State == nil && s.Restored != nil && (overdue || len(l.nodes) >= s.Restored.Nodes && l.allServed()) {
+		s.Restored = nil
+		step.State = &s
+	}
+	return step
+}
+
+func (l *Leader) allServed() bool {
+	return !slices.ContainsFunc(slices.Collect(maps.Values(l.nodes)), func(a *arrival) bool { return !a.served })
 }
 
 // lasted tells whether something, which is so now, has been so at each look for that long.

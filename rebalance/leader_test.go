@@ -43,6 +43,27 @@ func TestNoPodMovesTwiceWhenTwoNodesReturn(t *testing.T) {
 	w.expect("2,2,2+0")
 }
 
+func TestARestoredSiteSpreadsOnceWithItsVolumes(t *testing.T) {
+	restored := func(nodes int) *world {
+		w := newWorld(t)
+		database(volume.KindReplicated, "a")(w)
+		w.stored = State{Restored: &Restored{Node: "b", Nodes: nodes}}.In(nil)
+		w.pass(steady + time.Hour)
+		w.expect("1,1,1+0", "Rebalanced")
+		return w
+	}
+	if restored(3).state().Restored != nil {
+		t.Error("all nodes have their share, and pods would still be stopped unasked")
+	}
+	w := restored(4)
+	if w.state().Restored == nil {
+		t.Error("it does not wait for the fourth node")
+	}
+	if w.pass(spreadTime); w.state().Restored != nil {
+		t.Error("it waits for ever")
+	}
+}
+
 func TestItWaitsForABudget(t *testing.T) {
 	w := newWorld(t)
 	web("", "", budget(0))(w)

@@ -46,8 +46,9 @@ func Plan(f Facts, s State) (moves []Move, stays []Stay) {
 type planner struct {
 	*cluster
 	*shares
-	site  *placement.Site
-	moved map[types.UID]bool
+	site     *placement.Site
+	moved    map[types.UID]bool
+	restored *Restored // may be nil
 	// refuses is a further rule about moves that are possible; may be nil.
 	refuses func(Move) error
 	// waiting are the nodes to which a move was refused for a reason that passes.
@@ -58,6 +59,7 @@ type planner struct {
 func newPlanner(c *cluster, s State) *planner {
 	return &planner{
 		cluster: c, shares: sharesOf(c, s.Left), site: placement.NewSite(c.Nodes, c.pods), moved: map[types.UID]bool{}, waiting: map[string]bool{},
+		restored: s.Restored,
 	}
 }
 
@@ -130,7 +132,9 @@ func (p *planner) move(pod *corev1.Pod, to string) (Move, error) {
 	}
 	m := Move{Namespace: pod.Namespace, Pod: pod.Name, UID: pod.UID, Owner: ownerOf(pod), Workload: w.name(), From: pod.Spec.NodeName, To: to}
 	m.Stops = p.stops(pod, w, s, to)
-	m.Manual, m.Scratch = manual(w, s, m.Stops != ""), s.scratch
+	if m.Scratch = s.scratch; p.restored == nil || p.restored.Node != m.From {
+		m.Manual = manual(w, s, m.Stops != "")
+	}
 	for _, pv := range s.replicated {
 		m.Volumes = append(m.Volumes, pv.Name)
 	}

@@ -95,6 +95,16 @@ type State struct {
 	// there to even out the nodes. It is dropped an hour after the last move, or when the nodes are no longer as Nodes says.
 	Left  map[string][]types.UID `json:"left,omitempty"`
 	Nodes string                 `json:"nodes,omitempty"`
+	// Restored is set from the restore of a whole site until its pods are spread.
+	Restored *Restored `json:"restored,omitempty"`
+}
+
+// Restored says that a node has all pods only because a site was restored there. They leave it without being asked to,
+// also if that stops them or moves their volumes.
+type Restored struct {
+	Node string `json:"node"`
+	// Nodes is how many the site had.
+	Nodes int `json:"nodes"`
 }
 
 // Requested tells whether moves of the request are left, or under way.

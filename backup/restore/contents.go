@@ -5,6 +5,7 @@
 package restore
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -12,11 +13,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/blobstore"
@@ -36,6 +39,8 @@ type Options struct {
 	Namespace string
 	// Salvage reads what is whole in a damaged file, as [backup.Salvage] does.
 	Salvage bool
+	// Each gets the workloads, claims, ConfigMaps and readable Secrets, in any order. It may be nil.
+	Each func(runtime.Object)
 }
 
 // Contents is a backup that has been read to its end.
@@ -52,11 +57,18 @@ type Contents struct {
 	Unsaved []string
 	// OnShares are the claims whose files are on an NFS or SMB share, and so in no backup, as NAMESPACE/NAME.
 	OnShares []string
+	// HostPaths are the files of single machines that workloads use, sorted.
+	HostPaths []string
+	// Nodes is how many peers ran pods.
+	Nodes int
 
 	budget     *budget
 	namespaces []string
 	objects    []*unstructured.Unstructured // of Options.Namespace, and that itself
 	volumes    persistentVolumes
+	sourceDirs []string
+	hostPaths  map[string]bool
+	secrets    []*raftstore.KV // that need keys, which come later in the file
 }
 
 // Read does what a restore does, and writes nothing: it decrypts the file, checks all checksums, reads the cluster's CA and
@@ -67,22 +79,9 @@ func Read(ctx context.Context, file io.Reader, o Options) (*Contents, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Contents{Files: map[string]archive.Contents{}, volumes: persistentVolumes{}, budget: budget}
-	var secrets []*raftstore.KV // their keys come later in the file
-	broken := map[string]error{}
+	c, broken := newContents(budget), map[string]error{}
 	b, err := o.scan(budget, backup.Visitor{
-		State: func(state io.Reader) error {
-			return raftstore.WalkExport(state, func(kv *raftstore.KV) error {
-				if strings.HasPrefix(kv.Key, keyring.SecretsPrefix) {
-					if keyring.Restored(kv, nil) == nil { // it needs a key
-						secrets = append(secrets, kv)
-						return budget.keep(len(kv.Key) + len(kv.Value))
-					}
-					c.Secrets++
-				}
-				return c.add(kv.Key, kv.Value, o.Namespace)
-			})
-		},
+		State: func(state io.Reader) error { return c.addState(state, o) },
 		Volume: func(v backup.Volume, files io.Reader) error {
 			c.Files[v.Name], broken[v.Name] = archive.Check(ctx, files)
 			return context.Cause(ctx)
@@ -92,11 +91,51 @@ func Read(ctx context.Context, file io.Reader, o Options) (*Contents, error) {
 		return nil, budget.explain(err)
 	}
 	c.Backup = b
-	if err := errors.Join(checkIdentity(b.Identity), c.addSecrets(ctx, secrets, o)); err != nil {
+	if err := errors.Join(checkIdentity(b.Identity), c.addSecrets(ctx, o)); err != nil {
 		return nil, budget.explain(fmt.Errorf("the backup is damaged: %w", err))
 	}
 	c.judgeVolumes(broken)
 	return c, nil
+}
+
+// ContentsOf is [Read] for what [ReadState] has returned, whose volumes were not unpacked. The result has b's State.
+func ContentsOf(ctx context.Context, b *backup.Backup, o Options) (*Contents, error) {
+	budget, err := newBudget(bytes.NewReader(b.State))
+	if err != nil {
+		return nil, err
+	}
+	c, read := newContents(budget), map[string]error{}
+	c.Backup = new(*b)
+	if err = c.addState(budget, o); err == nil {
+		err = c.addSecrets(ctx, o)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the state in the backup: %w", err)
+	}
+	c.Volumes = slices.Clone(b.Volumes)
+	for _, v := range c.Volumes {
+		read[v.Name] = nil
+	}
+	c.judgeVolumes(read)
+	return c, nil
+}
+
+func newContents(budget *budget) *Contents {
+	return &Contents{Files: map[string]archive.Contents{}, volumes: persistentVolumes{}, hostPaths: map[string]bool{}, budget: budget}
+}
+
+func (c *Contents) addState(state io.Reader, o Options) error {
+	defer func() { c.HostPaths = slices.Sorted(maps.Keys(c.hostPaths)) }()
+	return raftstore.WalkExport(state, func(kv *raftstore.KV) error {
+		if strings.HasPrefix(kv.Key, keyring.SecretsPrefix) {
+			if keyring.Restored(kv, nil) == nil { // it needs a key
+				c.secrets = append(c.secrets, kv)
+				return c.budget.keep(len(kv.Key) + len(kv.Value))
+			}
+			c.Secrets++
+		}
+		return c.add(kv.Key, kv.Value, o)
+	})
 }
 
 // ReadBack reads a backup that has just been stored. The result is nil, without an error, if the store may be written
@@ -129,7 +168,7 @@ func checkIdentity(data []byte) error {
 	return nil
 }
 
-func (c *Contents) addSecrets(ctx context.Context, secrets []*raftstore.KV, o Options) (err error) {
+func (c *Contents) addSecrets(ctx context.Context, o Options) (err error) {
 	var keys []keyring.Key
 	if len(c.Keys) > 0 {
 		if keys, err = keyring.Decode(c.Keys); err != nil {
@@ -137,7 +176,7 @@ func (c *Contents) addSecrets(ctx context.Context, secrets []*raftstore.KV, o Op
 		}
 	}
 	keys = append(keys, o.SecretsKeys...)
-	for _, kv := range secrets {
+	for _, kv := range c.secrets {
 		if keyring.Restored(kv, keys) == nil {
 			c.Objects, c.Locked = c.Objects+1, append(c.Locked, strings.TrimPrefix(kv.Key, keyring.SecretsPrefix))
 			continue
@@ -146,7 +185,7 @@ func (c *Contents) addSecrets(ctx context.Context, secrets []*raftstore.KV, o Op
 		if err != nil {
 			return err
 		}
-		if err := c.add(kv.Key, value, o.Namespace); err != nil {
+		if err := c.add(kv.Key, value, o); err != nil {
 			return err
 		}
 		c.Secrets++

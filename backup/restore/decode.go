@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/rundigitalplatform/rookery/backup/internal/needs"
 	"github.com/rundigitalplatform/rookery/internal/host/nas"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -21,6 +22,7 @@ const (
 	registryPrefix   = "/registry/"
 	namespacesPrefix = registryPrefix + "namespaces/"
 	volumesPrefix    = registryPrefix + "persistentvolumes/"
+	nodesPrefix      = registryPrefix + "nodes/"
 )
 
 // persistentVolumes are those of a backup, by name.
@@ -49,14 +51,20 @@ func (all persistentVolumes) onShares() (claims []string) {
 }
 
 // add takes a key of the state, and keeps the object if it is a PersistentVolume or belongs to the namespace.
-func (c *Contents) add(key string, value []byte, namespace string) error {
+func (c *Contents) add(key string, value []byte, o Options) error {
 	if !strings.HasPrefix(key, registryPrefix) {
 		return nil
 	}
 	c.Objects++
 	if name, ok := strings.CutPrefix(key, volumesPrefix); ok {
 		return c.addVolume(name, value)
+	} else if strings.HasPrefix(key, nodesPrefix) {
+		c.Nodes++
 	}
+	if err := c.addNeeds(key, value, o.Each); err != nil {
+		return err
+	}
+	namespace := o.Namespace
 	if name, ok := strings.CutPrefix(key, namespacesPrefix); ok {
 		c.namespaces = append(c.namespaces, name)
 		if err := c.budget.keep(len(key)); err != nil {
@@ -80,6 +88,33 @@ func (c *Contents) add(key string, value []byte, namespace string) error {
 	return nil
 }
 
+func (c *Contents) addNeeds(key string, value []byte, each func(runtime.Object)) error {
+	if dir := needs.SourceDirectory(key, value); dir != "" {
+		c.sourceDirs = append(c.sourceDirs, dir)
+		return c.budget.keep(len(dir))
+	} else if each == nil {
+		return c.addHostPaths(needs.Object(key, value))
+	}
+	obj := needs.Object(key, value, "persistentvolumeclaims", "configmaps", "secrets")
+	if obj != nil {
+		each(obj)
+	}
+	return c.addHostPaths(obj)
+}
+
+func (c *Contents) addHostPaths(obj runtime.Object) error {
+	for _, path := range needs.HostPaths(obj) {
+		if c.hostPaths[path] {
+			continue
+		}
+		c.hostPaths[path] = true
+		if err := c.budget.keep(len(path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (c *Contents) addVolume(name string, value []byte) error {
 	if len(value) > maxVolume {
 		return fmt.Errorf("the PersistentVolume %.253s has %d KiB, which no real one has", name, len(value)>>10)
@@ -91,7 +126,7 @@ func (c *Contents) addVolume(name string, value []byte) error {
 	if _, _, err := scheme.Codecs.UniversalDeserializer().Decode(value, nil, c.volumes[name]); err != nil {
 		return fmt.Errorf("decode %s%s: %w", volumesPrefix, name, err)
 	}
-	return nil
+	return c.addHostPaths(c.volumes[name])
 }
 
 // values counts those of decoded JSON, itself included.

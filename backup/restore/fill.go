@@ -27,13 +27,15 @@ var (
 	errEnough = errors.New("no other volume waits")
 )
 
-// Filler puts the files in a backup into volumes. All fields but Restic are required.
+// Filler puts the files in a backup into volumes. All fields but Restic and Engine are required.
 type Filler struct {
 	From File
 	// Fill unpacks a tar archive into a PersistentVolume, wholly or not at all.
 	Fill func(ctx context.Context, volume string, files io.Reader) error
 	// Restic is Fill for the files of v that are in a restic repository; nil: such a backup fills nothing.
 	Restic func(ctx context.Context, volume string, in backup.Repository, v backup.Volume) error
+	// Engine gets the images that it lacks, in the same reading of the file; nil: none are loaded.
+	Engine *Engine
 	Out    io.Writer // is told of each volume, for a person
 }
 
@@ -109,8 +111,19 @@ func (f Filler) Targets(ctx context.Context, targets map[string]Target) error {
 	defer file.Close()
 	waiting := maps.Clone(targets)
 	var failed []error
-	// Each volume has its own checksum, so damage to one is no reason to leave others waiting.
-	b, err := backup.Salvage(file, f.From.Key, backup.Visitor{Volume: func(v backup.Volume, files io.Reader) error {
+	images := newLoader(Engine{}, nil, f.Out)
+	visit := backup.Visitor{
+		Info: func(info backup.Info) {
+			if f.Engine != nil {
+				images = newLoader(*f.Engine, info.Images, f.Out)
+			}
+		},
+		Blob: func(blob backup.Blob, content io.Reader) error {
+			images.add(ctx, blob, content)
+			return context.Cause(ctx)
+		},
+	}
+	visit.Volume = func(v backup.Volume, files io.Reader) error {
 		target, ok := waiting[v.Name]
 		if !ok {
 			return nil
@@ -120,11 +133,14 @@ func (f Filler) Targets(ctx context.Context, targets map[string]Target) error {
 		if err := f.Fill(ctx, target.Volume, files); err != nil {
 			failed = append(failed, fmt.Errorf("fill the volume of claim %s: %w", target.Claim, err))
 		}
-		if len(waiting) == 0 {
+		if len(waiting)+len(images.images) == 0 {
 			return errEnough
 		}
 		return context.Cause(ctx)
-	}})
+	}
+	// Each volume has its own checksum, so damage to one is no reason to leave others waiting.
+	b, err := backup.Salvage(file, f.From.Key, visit)
+	failed = append(failed, images.finish())
 	switch {
 	case errors.Is(err, errEnough):
 	case err != nil && !errors.Is(errors.Join(failed...), err): // else it is told

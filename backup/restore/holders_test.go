@@ -19,7 +19,7 @@ func savedWith(t *testing.T, key, text string) *Contents {
 	c := saved(t, true)
 	value, err := yaml.YAMLToJSON([]byte(text))
 	must(t, err)
-	must(t, c.add(registryPrefix+key, value, "shop"))
+	must(t, c.add(registryPrefix+key, value, Options{Namespace: "shop"}))
 	return c
 }
 

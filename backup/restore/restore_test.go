@@ -69,7 +69,7 @@ func saved(t *testing.T, files bool) *Contents {
 			value = buf.Bytes()
 		}
 		key := strings.ReplaceAll(registryPrefix+resource+"/"+obj.GetNamespace()+"/"+obj.GetName(), "//", "/")
-		must(t, c.add(key, value, "shop"))
+		must(t, c.add(key, value, Options{Namespace: "shop"}))
 	}
 	return c
 }

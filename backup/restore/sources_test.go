@@ -14,7 +14,7 @@ func TestASourceComesBackOnHoldWithItsRevisions(t *testing.T) {
 	value, err := yaml.YAMLToJSON([]byte(`{apiVersion: delivery.rookery.io/v1, kind: Source, metadata: {name: app, namespace: shop},
   spec: {bundle: {}}, status: {current: {name: v1, checkpoints: [{name: c}]}, rejected: {name: v2}, update: {name: v3}}}`))
 	must(t, err)
-	must(t, from.add(registryPrefix+"customresources/delivery.rookery.io/sources/shop/app", value, "shop"))
+	must(t, from.add(registryPrefix+"customresources/delivery.rookery.io/sources/shop/app", value, Options{Namespace: "shop"}))
 	s, sources := newSite(t), meta.NewDefaultRESTMapper(nil)
 	sources.Add(schema.GroupVersionKind{Group: "delivery.rookery.io", Version: "v1", Kind: "Source"}, meta.RESTScopeNamespace)
 	s.Kinds = meta.MultiRESTMapper{s.Kinds, sources}

@@ -53,6 +53,8 @@ type Request struct {
 	// Named are the claims (NAMESPACE/NAME) that were asked for by name. The backup lacks one that is deleted while it
 	// is made, whereas that is no failure for others.
 	Named []string
+	// Images: those that no registry has go into the file.
+	Images bool
 	// Restic gets the files of the volumes; nil: they are in the file.
 	Restic restic.Cluster
 	// Store is the one at To; nil: it is opened.
@@ -67,7 +69,7 @@ type Saved struct {
 	Contents *restore.Contents
 }
 
-// Lacking is an error that names the volumes and keys which were to be in the backup and cannot be restored from it.
+// Lacking is an error that names the volumes, images and keys which were to be in the backup and cannot be restored from it.
 func (s *Saved) Lacking() error {
 	if s.Contents == nil {
 		return errors.Join(s.Backup.Lacking(), s.lackingKeys())
@@ -109,6 +111,9 @@ func (s Saver) Save(ctx context.Context, r Request) (*Saved, error) {
 	}
 	if err := s.addVolumes(ctx, b, r); err != nil {
 		return nil, err
+	}
+	if r.Images {
+		b.SaveImages()
 	}
 	file, atMost := b.Open(key)
 	defer file.Close()

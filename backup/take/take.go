@@ -1,5 +1,5 @@
 // Package take is where a backup is made. It runs in the daemon, and writes the cluster's state, its identity and, if
-// wanted, the keys of its Secrets and the files of its volumes to a stream. It stores nothing: package save does that
+// wanted, the keys of its Secrets, the files of its volumes and its images to a stream. It stores nothing: package save does that
 // for `rookery backup save`, and package schedule for the leader. Package backup is the file's format.
 package take
 
@@ -33,7 +33,7 @@ type Keys interface {
 	Keys() []keyring.Key
 }
 
-// Config is what a [Taker] needs; all of it is required.
+// Config is what a [Taker] needs; all but Images is required.
 type Config struct {
 	Version  string // of this program
 	Identity *identity.Identity
@@ -41,6 +41,7 @@ type Config struct {
 	Keys     Keys
 	Records  func() ([]cluster.Peer, error)
 	Volumes  Volumes
+	Images   Images
 }
 
 // Taker makes backups on any peer. Its methods may be called concurrently.
@@ -60,7 +61,7 @@ func (t *Taker) ClusterID() (string, error) {
 }
 
 // Take returns the cluster's state, as new as can be had within some seconds, its identity and, if keys is set, the
-// keys of its Secrets.
+// keys of its Secrets. It names the images that no registry has: see [backup.Backup.SaveImages].
 func (t *Taker) Take(ctx context.Context, keys bool) (*backup.Backup, error) {
 	quorum, cancel := context.WithTimeout(ctx, syncTime)
 	defer cancel()
@@ -91,6 +92,9 @@ func (t *Taker) Take(ctx context.Context, keys bool) (*backup.Backup, error) {
 		if b.Keys, err = keyring.Encode(t.cfg.Keys.Keys()); err != nil {
 			return nil, err
 		}
+	}
+	if err := t.listImages(ctx, b); err != nil {
+		return nil, err
 	}
 	peers, err := t.cfg.Records()
 	for _, r := range peers {

@@ -25,12 +25,13 @@ type Volumes interface {
 	Deleted(ctx context.Context, name string) (bool, error)
 }
 
-// AddVolumes has the files of all volumes be read when b is written, which must be before ctx ends.
+// AddVolumes has the files of all volumes, and the images, be read when b is written, which must be before ctx ends.
 func (t *Taker) AddVolumes(ctx context.Context, b *backup.Backup) error {
 	all, err := t.cfg.Volumes.List(ctx)
 	if err != nil {
 		return fmt.Errorf("list volumes: %w", err)
 	}
+	b.SaveImages()
 	b.Files = func(v backup.Volume) (io.ReadCloser, error) { return t.cfg.Volumes.Archive(ctx, v.Name) }
 	b.Deleted = func(v backup.Volume) (bool, error) { return t.cfg.Volumes.Deleted(ctx, v.Name) }
 	b.Current = func() ([]backup.Volume, error) { return t.cfg.Volumes.List(ctx) }

@@ -98,7 +98,7 @@ func backupFile(address, keyFile string, progress *meter) (restore.File, error) 
 func backupCommand() *cobra.Command {
 	root := &cobra.Command{Use: "backup", Short: "Save the cluster, and restore it, a namespace or a claim",
 		Long: `A backup has all objects of the cluster (Secrets too) and its identity: certificates, keys,
-tokens. It has the files of volumes if you ask for them, and no images.
+tokens. With its volumes it also has the images that no registry has, and is the whole site.
 
 Where to keep it: a directory, or an S3 bucket.
 ` + buckets,

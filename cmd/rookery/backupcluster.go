@@ -25,13 +25,21 @@ import (
 )
 
 // restoreCluster makes this machine the first peer of the cluster in a backup.
-func restoreCluster(ctx context.Context, o *restoreOptions, file restore.File, out io.Writer) error {
-	if err := peer.CanRestore(dataDir()); err != nil {
-		return err
+func restoreCluster(c *cobra.Command, o *restoreOptions, file restore.File, out io.Writer) error {
+	ctx, isPeer := c.Context(), peer.CanRestore(dataDir())
+	from, err := restoredFromIn(dataDir()).read()
+	if err != nil || isPeer != nil && (from == "" || !o.all && !o.asks(c)) {
+		return cmp.Or(isPeer, err)
 	}
 	b, err := file.ReadState(ctx, restore.Options{Salvage: o.salvage})
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case isPeer != nil && from == nameOfBackup(b)+restoredWhole:
+		_, err := fmt.Fprintf(out, "The site was restored from this backup already; nothing was changed.\n%s\n", o.partHint())
+		return err
+	case isPeer != nil && from != nameOfBackup(b):
+		return isPeer
 	}
 	describeRead(b, out)
 	describeDoubts(b, preferAnother, out)
@@ -43,6 +51,35 @@ func restoreCluster(ctx context.Context, o *restoreOptions, file restore.File, o
 	if err != nil {
 		return err
 	}
+	plan, err := o.planSite(c, b, keys)
+	if err != nil || o.dryRun || plan == nil && isPeer != nil {
+		return err
+	}
+	name := cmp.Or(o.name, configured().Name)
+	if isPeer == nil {
+		if err := restoreState(ctx, name, b, keys); err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "This machine is %s now, the first peer of cluster %s as it was %s ago.\n", name, b.Cluster, ago(time.Since(b.Made)))
+	}
+	if plan != nil {
+		fmt.Fprint(out, revivedUsers(users))
+		return restoreSite(ctx, o, plan, file, out)
+	}
+	fill := ""
+	if b.Restic != nil && !b.Restic.InState && configured().Backup.Restic == "" && o.restic.passwordFile == "" {
+		fill = " --restic-password-file FILE"
+	}
+	_, err = fmt.Fprintf(out, `  Do all the rest:           %s
+Or go step by step, without the images and the projects' directories:
+  Start it:                  rookery up
+  Then join the others:      rookery token create   (prints what to type there)
+%s%s`, o.again(true)+fill, nextForVolumes(b.Volumes, o.command("--volumes"+fill)), revivedUsers(users))
+	return err
+}
+
+// restoreState writes the data directory.
+func restoreState(ctx context.Context, name string, b *backup.Backup, keys []keyring.Key) error {
 	cfg, err := readConfig()
 	if err == nil {
 		err = cfg.Keys.validate()
@@ -50,7 +87,6 @@ func restoreCluster(ctx context.Context, o *restoreOptions, file restore.File, o
 	if err != nil {
 		return err
 	}
-	name := cmp.Or(o.name, cfg.Name)
 	settings, err := cfg.clusterSettings()
 	if err != nil {
 		return err
@@ -67,18 +103,13 @@ func restoreCluster(ctx context.Context, o *restoreOptions, file restore.File, o
 		return err
 	}
 	defer unlock()
+	if err := restoredFromIn(cfg.DataDir).note(b, ""); err != nil {
+		return err
+	}
 	if err := peer.Restore(cfg.DataDir, cfg.secretsKeys(), name, []netip.Addr{addr}, b, keys); err != nil {
 		return fmt.Errorf("restore the cluster: %w", err)
 	}
-	fill := "--volumes"
-	if b.Restic != nil && !b.Restic.InState && cfg.Backup.Restic == "" && o.restic.passwordFile == "" {
-		fill += " --restic-password-file FILE"
-	}
-	_, err = fmt.Fprintf(out, `This machine is %s now, the first peer of cluster %s as it was %s ago.
-  Start it:                  rookery up
-  Then join the others:      rookery token create   (prints what to type there)
-%s%s`, name, b.Cluster, ago(time.Since(b.Made)), nextForVolumes(b.Volumes, o.command(fill)), revivedUsers(users))
-	return err
+	return nil
 }
 
 // revivedUsers warns that a restore undoes what was taken from users since the backup.

@@ -115,7 +115,7 @@ func backupInspectCommand() *cobra.Command {
 	var keyFile string
 	c := &cobra.Command{Use: "inspect FILE|s3://BUCKET/FILE", Short: "Read a backup to its end, and say what is in it",
 		Args:    cobra.ExactArgs(1),
-		Long:    "Says of which cluster a backup is, when it was made, and which volumes it has. It needs no cluster.",
+		Long:    "Says of which cluster a backup is, when it was made, and which volumes and images it has. It needs no cluster.",
 		Example: `  rookery backup inspect /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst`}
 	output := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -156,6 +156,9 @@ func describeBackup(b *backup.Backup, out io.Writer) error {
 	}
 	if b.Restic != nil && b.Restic.Address != "" {
 		fmt.Fprintf(w, "Files of volumes\tin the restic repository %s\n", b.Restic.Address)
+	}
+	for _, image := range b.Images.Restorable() {
+		fmt.Fprintf(w, "Image\t%s\n", image)
 	}
 	if b.Island {
 		fmt.Fprintln(w, "Without quorum\twhat other peers had written last may be missing")

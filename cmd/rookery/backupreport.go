@@ -18,7 +18,7 @@ type backupReport struct {
 
 // backupProof is what reading a backup as for a restore has shown.
 type backupProof struct {
-	Whole            bool                   `json:"whole"` // it is not damaged, and lacks no volume
+	Whole            bool                   `json:"whole"` // it is not damaged, and lacks no volume or image
 	Error            string                 `json:"error,omitempty"`
 	StateUnchecked   bool                   `json:"stateUnchecked,omitempty"`
 	Objects          int                    `json:"objects"`
@@ -26,6 +26,8 @@ type backupProof struct {
 	LockedSecrets    []string               `json:"lockedSecrets,omitempty"`
 	UnsavedClaims    []string               `json:"unsavedClaims,omitempty"`
 	ClaimsOnShares   []string               `json:"claimsOnShares,omitempty"`
+	Gaps             []restore.Gap          `json:"gaps,omitempty"`
+	Complete         bool                   `json:"complete"` // the whole site would run from it
 	Claims           map[string]provedClaim `json:"claims,omitempty"`
 }
 
@@ -44,7 +46,7 @@ func reportOnProof(c *restore.Contents, flaw error) backupReport {
 	r := reportOn(c.Backup)
 	r.Proof = &backupProof{Whole: flaw == nil, StateUnchecked: c.StateUnchecked, Objects: c.Objects,
 		SecretsDecrypted: c.Secrets, LockedSecrets: c.Locked, UnsavedClaims: c.Unsaved, ClaimsOnShares: c.OnShares,
-		Claims: map[string]provedClaim{}}
+		Gaps: c.Gaps(), Complete: flaw == nil && c.Complete(), Claims: map[string]provedClaim{}}
 	if flaw != nil {
 		r.Proof.Error = flaw.Error()
 	}

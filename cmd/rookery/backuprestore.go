@@ -24,6 +24,7 @@ type restoreOptions struct {
 	peer           string // that gets the volumes
 	restic         resticOptions
 
+	all     bool     // the whole site, and not only its state
 	name    string   // of the first peer; "": that of the configuration
 	volumes []string // claims to fill after a whole cluster was restored
 
@@ -41,20 +42,21 @@ missing, --claim one claim with its files. It shows what it will do, and asks. W
 changed; --as restores a claim under another name. If it is cut off, run it again.
 
 For a cluster that is lost: this machine, which must not be a peer, becomes the first one of
-the same cluster. Then start rookery on it, and join the others as new peers. Peers of the lost
-cluster that come back are refused: run 'rookery reset' there, and join them, too.
-Volumes whose files are in the backup wait for them, and their pods wait, too. When rookery runs,
---volumes puts them back. If that is cut off, do it again: it goes on with what still waits.
+the same cluster. With --all, or a yes at the terminal, the peer is started and gets the images, the
+volumes, and the Compose projects' directories with their live folders. It says first where it will
+write, and replaces no file. If it is cut off, run it again. Then join the others as new peers.
+Peers of the lost cluster that come back are refused: run 'rookery reset' there, and join them, too.
+
+Otherwise only the state is restored, and pods wait for their volumes. When rookery runs, --volumes
+fills those.
 
 A backup that is not encrypted has no keys of Secrets as a rule. Give what
 'rookery backup keys' has printed then, or a copy of a peer's secrets-keys.yaml.`,
 		Example: `  # a namespace, or one claim under another name, into the running cluster
   rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst --namespace shop
   rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst --claim shop/data --as monday
-  # a lost cluster
-  rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst
-  # its volumes, once rookery runs again
-  rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst --volumes`}
+  # a lost site, on a new machine
+  rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst.age --key-file backup.key --all`}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		o.file, o.peer = args[0], peerArgument(o.peer)
 		if err := o.validate(); err != nil {
@@ -73,8 +75,9 @@ A backup that is not encrypted has no keys of Secrets as a rule. Give what
 		case len(o.volumes) > 0:
 			return fillVolumes(c, o, file, progress)
 		}
-		err = withSalvageHint(restoreCluster(c.Context(), o, file, c.OutOrStdout()))
-		if _, isPeer := localKubeconfig(); err != nil && isPeer {
+		_, isPeer := localKubeconfig()
+		err = withSalvageHint(restoreCluster(c, o, file, progress.around(c.OutOrStdout())))
+		if err != nil && isPeer && !errors.Is(err, errNotWhole) {
 			err = fmt.Errorf("%w\n%s", err, o.partHint())
 		}
 		return err
@@ -95,11 +98,13 @@ func (o *restoreOptions) validate() error {
 	case part && slices.ContainsFunc(o.volumes, func(claim string) bool { return claim != peer.AllVolumes }):
 		return errors.New("--namespace and --claim restore the files of their claims: leave out --volumes; " +
 			"--claim NAMESPACE/NAME restores a single one")
+	case o.output.Structured() && o.all:
+		return errors.New("-o is not for --all: `rookery backup verify -o json` lists what a backup has and lacks")
 	case o.output.Structured() && !o.dryRun:
 		return errors.New("-o prints the plan of --dry-run: give that too, or leave out -o")
 	case part:
-	case o.dryRun || o.emptyVolumes:
-		return errors.New("--dry-run and --empty-volumes are for --namespace and --claim; " +
+	case o.dryRun && !o.all || o.emptyVolumes:
+		return errors.New("--dry-run and --empty-volumes are for --namespace and --claim, and --dry-run for --all too; " +
 			"`rookery backup verify` tries a whole backup")
 	case len(o.volumes) > 0 && (o.keysFrom != "" || o.withoutSecrets):
 		return errors.New("--volumes restores no Secrets: leave out --secrets-keys and --without-secrets")
@@ -118,6 +123,7 @@ func (o *restoreOptions) flags(c *cobra.Command) {
 	f.BoolVar(&o.withoutSecrets, "without-secrets", false, "leave out the Secrets that cannot be read")
 	f.StringVar(&o.peer, "peer", "",
 		"the peer that gets the volumes (default: where the pod of each waits, or where it was)")
+	f.BoolVar(&o.all, "all", false, "also start the peer, and restore images, volumes and the projects' directories")
 	f.StringVar(&o.name, "name", "", "this peer's name (default: that of the configuration, or the hostname)")
 	f.StringSliceVar(&o.volumes, "volumes", nil,
 		"fill the volumes of the restored cluster, which runs: all, or those of some claims (=[NAMESPACE/]NAME,…)")
@@ -126,17 +132,18 @@ func (o *restoreOptions) flags(c *cobra.Command) {
 	f.StringVar(&o.claim, "claim", "", "restore this claim ([NAMESPACE/]NAME), with its files, into the running cluster")
 	f.StringVar(&o.as, "as", "", "with --claim: the name that it gets")
 	f.BoolVar(&o.emptyVolumes, "empty-volumes", false, "create the claims whose files are not in the backup, empty")
-	cli.DryRunFlag(c, &o.dryRun, "only show what --namespace or --claim would do")
+	cli.DryRunFlag(c, &o.dryRun, "only show what --namespace, --claim or --all would do")
 	f.BoolVarP(&o.yes, "yes", "y", false, "do not ask")
 	f.BoolVar(&o.salvage, "salvage", false, "restore what is whole in a damaged backup")
 	o.restic.flags(f)
 	cli.Group(f, "The backup", "key-file", "secrets-keys", "without-secrets", "salvage", "restic", "restic-password-file")
 	cli.Group(f, "Into a running cluster", "namespace", "claim", "as", "empty-volumes", "dry-run", "output", "yes")
-	cli.Group(f, "A lost cluster", "name", "volumes")
+	cli.Group(f, "A lost cluster", "all", "name", "volumes")
 	cli.Group(f, "Volumes", "peer")
-	c.MarkFlagsMutuallyExclusive("name", "volumes")
-	c.MarkFlagsMutuallyExclusive("name", "namespace")
-	c.MarkFlagsMutuallyExclusive("name", "claim")
+	for _, other := range []string{"volumes", "namespace", "claim"} {
+		c.MarkFlagsMutuallyExclusive("name", other)
+		c.MarkFlagsMutuallyExclusive("all", other)
+	}
 }
 
 // command is how to restore from the same file with other flags.
@@ -159,16 +166,21 @@ func (o *restoreOptions) partHint() string {
 
 // filler puts the files of the backup into the volumes of the cluster that client reaches.
 func (o *restoreOptions) filler(client volumeClient, file restore.File, out io.Writer) restore.Filler {
+	return o.fillerOn(func(string) string { return o.peer }, client, file, out)
+}
+
+// fillerOn is [restoreOptions.filler] with a peer for each volume.
+func (o *restoreOptions) fillerOn(on func(volume string) string, client volumeClient, file restore.File, out io.Writer) restore.Filler {
 	return restore.Filler{From: file, Out: out,
 		Fill: func(ctx context.Context, volume string, files io.Reader) error {
-			return client.transfer().Fill(ctx, volume, o.peer, files)
+			return client.transfer().Fill(ctx, volume, on(volume), files)
 		},
 		Restic: func(ctx context.Context, volume string, in backup.Repository, v backup.Volume) error {
 			request, err := o.restic.restore(volume, in, v)
 			if err != nil {
 				return err
 			}
-			return client.transfer().FillBy(ctx, volume, o.peer, func() error { return client.RestoreFromRestic(ctx, request) })
+			return client.transfer().FillBy(ctx, volume, on(volume), func() error { return client.RestoreFromRestic(ctx, request) })
 		},
 	}
 }

@@ -28,8 +28,8 @@ type saveOptions struct {
 func backupSaveCommand() *cobra.Command {
 	c := &cobra.Command{Use: "save DIRECTORY|s3://BUCKET/PREFIX", Short: "Make a backup now",
 		Args: oneArgumentBesideVolumes,
-		Long: `Saves the cluster's state and identity in one file, and with --volumes the files of all volumes,
-too. Pods may go on writing: a replicated volume is saved as it is at one moment, a local one file
+		Long: `Saves the cluster's state and identity in one file, and with --volumes the files of all volumes and
+the images that no registry has, too. Pods may go on writing: a replicated volume is saved as it is at one moment, a local one file
 by file, so scale a database on that to 0 first. The file is read back afterwards, as by
 'rookery backup verify'.`,
 		Example: `  rookery backup save /mnt/usb --key-file /root/backup.key
@@ -44,7 +44,7 @@ by file, so scale a database on that to 0 first. The file is read back afterward
 	f.StringVar(&o.secretsKeys, "secrets-keys", "auto",
 		"whether the keys of Secrets are in it: auto (if it is encrypted), yes or no")
 	f.StringSliceVar(&o.volumes, "volumes", nil,
-		"save the files of volumes, too: all, or those of some claims (=[NAMESPACE/]NAME,…)")
+		"save the files of volumes, too: all with the loaded and built images, or those of some claims (=[NAMESPACE/]NAME,…)")
 	f.Lookup("volumes").NoOptDefVal = peer.AllVolumes
 	f.BoolVar(&o.restic, "restic", false,
 		"with --volumes: send what changed to the site's restic repository, instead of putting the files into the backup")
@@ -109,7 +109,7 @@ func (o *saveOptions) request(c *cobra.Command, target string) (r save.Request, 
 		return r, err
 	}
 	warnOfBorrowed(c, o.namespaces.Only())
-	r.Named = claims
+	r.Named, r.Images = claims, slices.Contains(claims, peer.AllVolumes) && o.namespaces.Only() == ""
 	r.Volumes = func(all []admin.Volume) ([]backup.Volume, error) {
 		all = slices.DeleteFunc(all, func(v admin.Volume) bool { return !hasClaim(o.namespaces, v.Claim) })
 		if len(all) == 0 && o.namespaces.Only() != "" {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
@@ -25,8 +24,9 @@ func backupVerifyCommand() *cobra.Command {
 	c := &cobra.Command{Use: "verify FILE|s3://BUCKET/FILE", Short: "Prove that a backup can be restored",
 		Args: cobra.ExactArgs(1),
 		Long: `Reads a backup as a restore does, and writes nothing: it checks all checksums, the cluster's
-identity and its state, decrypts the Secrets, and reads every file of every volume. It needs no
-cluster. It fails if the backup is damaged or lacks a volume that it was to have. Volumes in a
+identity and its state, decrypts the Secrets, and reads every volume and image. It needs no
+cluster. It lists what the site needs beside the backup, and fails if that is damaged or lacks a
+volume or an image that it was to have. Volumes in a
 restic repository are read by this machine's restic.`,
 		Example: `  rookery backup verify /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst
   rookery backup verify rookery-5f3a9c01-20261220-030000.tar.zst.age --key-file backup.key -o json`}
@@ -85,7 +85,7 @@ func describeProof(c *restore.Contents, out io.Writer) {
 	if c.StateUnchecked {
 		fmt.Fprintln(out, stateUnchecked)
 	} else {
-		fmt.Fprintf(out, "Verified: the identity and the state of cluster %s can be restored (objects: %d, Secrets decrypted: %d).\n",
+		fmt.Fprintf(out, "Verified: the identity and the state of cluster %s are intact (objects: %d, Secrets decrypted: %d).\n",
 			c.Cluster, c.Objects, c.Secrets)
 	}
 	out = withAliases(out)
@@ -114,12 +114,17 @@ func describeProof(c *restore.Contents, out io.Writer) {
 			"`rookery backup verify FILE --secrets-keys KEYS` tries your copy.\n",
 			len(c.Locked))
 	}
-	if len(c.Unsaved) > 0 {
-		fmt.Fprintf(out, "Not in the backup: the files of %s. `rookery backup save --volumes` saves them.\n",
-			strings.Join(c.Unsaved, ", "))
+	for _, image := range c.Images.Restorable() {
+		fmt.Fprintf(out, "Verified: image %s.\n", image)
 	}
-	if len(c.OnShares) > 0 {
-		fmt.Fprintf(out, "Not in the backup: the files of %s, which are on a NAS. Back them up there.\n",
-			strings.Join(c.OnShares, ", "))
+	if describeGaps(c, out); c.Complete() {
+		fmt.Fprintln(out, "The whole site can be restored from this backup; it pulls its other images from their registries.")
+	}
+}
+
+// describeGaps says what a backup was not to have.
+func describeGaps(c *restore.Contents, out io.Writer) {
+	for _, gap := range c.Gaps() {
+		fmt.Fprintf(out, "Not in the backup: %s. %s.\n", gap.What, gap.Do)
 	}
 }

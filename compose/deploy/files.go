@@ -15,15 +15,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/compose/projectdir"
 )
 
 // filesType tells the Secret [compose.FilesName] from a user's of that name. It has no label of the project, so that no
 // version of `up` or `down` prunes it.
 const filesType v1.SecretType = "compose.rookery.io/files"
 
-// editedByAnnotation of that Secret names who has changed the files without being an administrator. Admission sets it, and
-// lets only an administrator remove it.
-const editedByAnnotation = "rookery.io/edited-by"
+const editedByAnnotation = projectdir.EditedByAnnotation
 
 // ErrEditedMeanwhile is the error for an edit of files that are no longer the stored ones. Nothing was changed.
 var ErrEditedMeanwhile = errors.New("somebody has changed the project's files since they were read: " +

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/translate"
+	"github.com/rundigitalplatform/rookery/internal/compose/projectdir"
 )
 
 const recordName = compose.RecordName
@@ -21,8 +22,8 @@ const recordName = compose.RecordName
 const (
 	recordProject   = compose.RecordProjectKey
 	recordFiles     = "files" // one a line
-	recordDirectory = "directory"
-	recordPeer      = "peer"
+	recordDirectory = projectdir.DirectoryKey
+	recordPeer      = projectdir.PeerKey
 	recordServices  = "services" // with spaces between them
 )
 

@@ -15,13 +15,14 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/compose/images"
+	"github.com/rundigitalplatform/rookery/internal/compose/projectdir"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // RecordName is the ConfigMap, in a project's namespace, that has the last survey. It outlasts `down`, as the data does.
-const RecordName = "compose-site"
+const RecordName = projectdir.SiteName
 
-const recordKey = "site.json"
+const recordKey = projectdir.SiteKey
 
 // record is the content of [RecordName].
 type record struct {

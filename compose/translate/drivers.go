@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
+	"github.com/rundigitalplatform/rookery/internal/objects/hostpath"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -46,7 +47,7 @@ func (m *mounting) mountBound(u user, dir string, all []user) {
 		if f.Stays != "" {
 			u.pod.staying = append(u.pod.staying, dir)
 		}
-		if vm := m.mountHostPath(u, dir); vm != nil && !ofEveryMachine(dir) && m.directoryOnPeers(dir) {
+		if vm := m.mountHostPath(u, dir); vm != nil && !hostpath.OfEveryMachine(dir) && m.directoryOnPeers(dir) {
 			u.fillFromImage(vm)
 		}
 		return

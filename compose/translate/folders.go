@@ -9,11 +9,12 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
+	"github.com/rundigitalplatform/rookery/internal/objects/hostpath"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // OfMachine tells the absolute paths that mean whichever machine a service runs on.
-func OfMachine(source string) bool { return ofEveryMachine(source) || engineSocket(source) }
+func OfMachine(source string) bool { return hostpath.OfEveryMachine(source) || engineSocket(source) }
 
 // IsOfPath tells the claim of a bind mount from all others, also from a copy of it that was restored beside it.
 func IsOfPath(claim *v1.PersistentVolumeClaim) bool {

@@ -13,6 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/internal/objects/hostpath"
 )
 
 const unknownPeers = "it is not known which peers have %s: the service may run on any, and sees that peer's files"
@@ -20,7 +21,7 @@ const unknownPeers = "it is not known which peers have %s: the service may run o
 // hostPaths returns the paths of the machines that a service mounts, and that may pin it.
 func hostPaths(project *types.Project, s types.ServiceConfig) (paths []string) {
 	for _, mount := range s.Volumes {
-		if source := absoluteSource(project, mount); path.IsAbs(source) && !ofEveryMachine(source) {
+		if source := absoluteSource(project, mount); path.IsAbs(source) && !hostpath.OfEveryMachine(source) {
 			paths = append(paths, source)
 		}
 	}
@@ -39,19 +40,6 @@ func absoluteSource(project *types.Project, mount types.ServiceVolumeConfig) str
 
 func ofThisMachine(mount types.ServiceVolumeConfig) bool {
 	return mount.Extensions[compose.ThisMachine] == true
-}
-
-// ofEveryMachine tells the paths that describe the machine itself. Whichever a pod runs on, it is to see that one's.
-func ofEveryMachine(name string) bool {
-	switch name {
-	case "/", "/dev", "/dev/log", "/dev/null", "/dev/random", "/dev/urandom", "/dev/kmsg", "/dev/shm", "/dev/disk",
-		"/etc", "/etc/localtime", "/etc/timezone", "/etc/TZ", "/etc/machine-id", "/etc/os-release", "/etc/hostname",
-		"/etc/hosts", "/etc/resolv.conf", "/etc/passwd", "/etc/group", "/etc/ssl/certs", "/etc/ssl/certs/ca-certificates.crt",
-		"/run", "/var/run", "/tmp", "/usr/src", "/var/log", "/var/log/journal", "/var/lib/dbus/machine-id":
-		return true
-	}
-	return below(name, "/proc", "/sys", "/lib/modules", "/usr/lib/modules", "/usr/share/zoneinfo",
-		"/run/dbus", "/var/run/dbus", "/run/udev", "/run/log", "/run/systemd")
 }
 
 func engineSocket(source string) bool {
@@ -74,12 +62,12 @@ func (m *mounting) mountHostPath(u user, source string) *v1.VolumeMount {
 			"changed through it is undone", source)
 	}
 	hostPath := &v1.HostPathVolumeSource{Path: source}
-	if !ofEveryMachine(source) {
+	if !hostpath.OfEveryMachine(source) {
 		hostPath.Type = m.pin(u, source)
 		m.warnOfClaim(u, source)
 	}
 	vm := u.attach(suffixed(plainLabel("host-"+source), hashOf(source)), v1.VolumeSource{HostPath: hostPath}, m.subPath(u))
-	if ofEveryMachine(source) {
+	if hostpath.OfEveryMachine(source) {
 		u.pod.volumeOptions(vm.Name).Optional = true
 	}
 	if u.mount.shared {
@@ -211,7 +199,7 @@ func (m *mounting) bindOptions(u user, vm *v1.VolumeMount, bind *types.ServiceVo
 	case bind.Recursive == "readonly", bind.Recursive == "disabled":
 		m.warn(u.mount.key, "recursive: %s has no effect: what is mounted below %s is visible as it is", bind.Recursive, u.mount.Source)
 	}
-	if bind.SELinux != "" && !ofEveryMachine(path.Clean(u.mount.Source)) {
+	if bind.SELinux != "" && !hostpath.OfEveryMachine(path.Clean(u.mount.Source)) {
 		m.warn(u.mount.key, "%s is not relabelled. On a machine with SELinux, run `chcon -R -t container_file_t` on it", u.mount.Source)
 	}
 }

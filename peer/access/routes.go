@@ -50,6 +50,7 @@ func commandRoutes() []route {
 		// Credentials and keys.
 		{v1 + "join", anyone, audited},
 		{"GET " + v1 + "backup", admins, audited},
+		{"GET " + v1 + "backup/blobs/{digest}", admins, audited},
 		{"GET " + v1 + "tokens", admins, quiet}, // without their secrets
 		{"POST " + v1 + "tokens", admins, audited},
 		{"DELETE " + v1 + "tokens/{id}", admins, audited},

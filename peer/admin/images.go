@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"os"
 	"sync"
+
+	"github.com/rundigitalplatform/rookery/backup"
 )
 
 // Images is what loading and listing images need of this peer.
@@ -19,6 +21,8 @@ type Images struct {
 	List func(context.Context) []Image
 	// Newer has the images whose tag has moved. It may be nil.
 	Newer func() ([]NewerImage, error)
+	// Open reads a layer or a configuration for a backup, from whichever peer has it. It may be nil.
+	Open func(ctx context.Context, blob backup.Blob, config bool) (io.ReadCloser, error)
 	// Spool is a directory with room for an archive.
 	Spool string
 }

@@ -81,6 +81,7 @@ func (s *Server) Handler() http.Handler {
 		s.reply(w, s.Net.Check(r.Context()), nil)
 	})
 	mux.HandleFunc("GET "+Prefix+"backup", s.backup)
+	mux.HandleFunc("GET "+Prefix+"backup/blobs/{digest}", s.readBlob)
 	mux.HandleFunc("GET "+Prefix+"rotations/secrets", func(w http.ResponseWriter, _ *http.Request) {
 		progress, err := s.Secrets.Progress()
 		s.reply(w, progress, err)

@@ -191,7 +191,7 @@ func (s *Server) runBackup(ctx context.Context, run *runner.Run, withVolumes boo
 		return err
 	}
 	request := save.Request{To: to.To, Store: to.Store, Key: to.Key, SecretsKeys: to.SecretsKeys.In(to.Key != nil)}
-	if withVolumes {
+	if request.Images = withVolumes; withVolumes {
 		request.Volumes = func(all []inventory.Volume) ([]backup.Volume, error) {
 			return take.VolumesOf([]string{take.AllVolumes}, volumes.ForBackup(all))
 		}

@@ -84,6 +84,14 @@ func (r *Request) change(ctx context.Context, edit func(*rebalance.State) error)
 	}
 }
 
+// Spread has the pods of a site that was restored on one node move to the others as they join. It had so many nodes.
+func Spread(ctx context.Context, client kubernetes.Interface, node string, nodes int) error {
+	return New(client, nil).change(ctx, func(s *rebalance.State) error {
+		s.Restored = &rebalance.Restored{Node: node, Nodes: nodes}
+		return nil
+	})
+}
+
 // ErrBusy means that the leader is carrying out another plan.
 var ErrBusy = errors.New("another `rookery rebalance` has begun meanwhile, so this plan is dropped: " +
 	"run the command again to follow that one")

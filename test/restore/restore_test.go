@@ -4,7 +4,6 @@ package restore
 
 import (
 	"bufio"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -65,59 +64,6 @@ spec:
   volumes: [{name: data, persistentVolumeClaim: {claimName: cache}}]
 `
 
-// TestSiteOnNewMachines saves a site, loses it, and restores it with its volumes on machines that have nothing. The first of them
-// is killed while a volume is being filled.
-func TestSiteOnNewMachines(t *testing.T) {
-	saved, manifest := t.TempDir(), filepath.Join(t.TempDir(), "site.yaml")
-	if err := os.WriteFile(manifest, []byte(site), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	key := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(key, []byte("correct horse\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	var before map[string]string
-	if !t.Run("the site is saved", func(t *testing.T) {
-		l := labtest.Start(t, "lost", lab.Options{Peers: 3})
-		labtest.Run(t, l, "h1", "rookery apply -f "+manifest)
-		before = sums(t, l)
-		labtest.Run(t, l, "h2", "rookery backup save "+saved+" --volumes --key-file "+key)
-	}) {
-		return
-	}
-	files, err := filepath.Glob(filepath.Join(saved, "rookery-*"))
-	if err != nil || len(files) != 1 {
-		t.Fatalf("there is %q, %v", files, err)
-	}
-	l := labtest.Start(t, "new", lab.Options{Peers: 2, Blank: true})
-	again := "rookery backup restore " + files[0] + " --key-file " + key
-	if out := labtest.Run(t, l, "h1", again); !strings.Contains(out, "--volumes") {
-		t.Errorf("it does not say how volumes get their files: %s", out)
-	}
-	if err := l.Form(t.Context(), nil, func(s string) { t.Log("lab:", s) }, true); err != nil {
-		t.Fatal(err)
-	}
-	labtest.Run(t, l, "h1", "rookery -n shop delete pod web --ignore-not-found --force") // nothing would make it again
-	labtest.Run(t, l, "h1", "rookery apply -f "+manifest)
-	part := partOf(t, files[0])
-	if out, err := l.Run(t.Context(), "h1", strings.Fields("rookery backup restore "+part+" --volumes --key-file "+key)...); err == nil {
-		t.Errorf("a part of a backup was accepted: %s", out)
-	}
-	killWhileFilling(t, l, strings.Fields(again+" --volumes"))
-	labtest.Eventually(t, patience, func() error {
-		out, err := l.Run(t.Context(), "h1", strings.Fields(again+" --volumes")...)
-		if err != nil {
-			return fmt.Errorf("%s: %w", out, err)
-		}
-		return nil
-	})
-	for pod, sum := range sums(t, l) {
-		if sum != before[pod] {
-			labtest.Lost(t, "%s had the files %s, and has %s", pod, before[pod], sum)
-		}
-	}
-}
-
 // partOf is a copy of a file that ends in the midst of it.
 func partOf(t *testing.T, path string) string {
 	t.Helper()
@@ -132,13 +78,14 @@ func partOf(t *testing.T, path string) string {
 	return part
 }
 
-// killWhileFilling begins to fill the volumes, and kills the peer that has them in the midst of the second one.
-func killWhileFilling(t *testing.T, l *lab.Lab, argv []string) {
+// crashWhileFilling begins a restore on h1, and has that machine crash and boot in the midst of a volume.
+func crashWhileFilling(t *testing.T, l *lab.Lab, argv []string) {
 	t.Helper()
 	cmd, err := l.Command(t.Context(), "h1", argv...)
 	if err != nil {
 		t.Fatal(err)
 	}
+	cmd.Stderr = t.Output()
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -147,9 +94,10 @@ func killWhileFilling(t *testing.T, l *lab.Lab, argv []string) {
 		t.Fatal(err)
 	}
 	for lines := bufio.NewScanner(out); lines.Scan() && !strings.Contains(lines.Text(), "data-db-0"); {
+		t.Log(lines.Text())
 	}
 	time.Sleep(300 * time.Millisecond)
-	if err := l.Kill(t.Context(), "h1"); err != nil {
+	if err := l.Crash(t.Context(), "h1"); err != nil {
 		t.Fatal(err)
 	}
 	t.Log("the command that was cut off:", cmd.Wait())

@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
 )
@@ -50,15 +49,19 @@ func listings() []listing {
 
 func configCommand(s *session) *cobra.Command {
 	var quiet bool
-	var format, output string
-	c := cli.Local(&cobra.Command{
+	var format, output, writeTo string
+	c := &cobra.Command{
 		Use: "config [SERVICE...]", Short: "Print the Compose files merged, with their variables replaced",
 		Args:    cobra.ArbitraryArgs,
-		Example: "  rookery compose config\n  rookery compose config --services",
-	})
+		Example: "  rookery compose config\n  rookery compose config --services\n  rookery compose -p shop config --write-to /srv/shop",
+		Long: `With --write-to it writes the files that the cluster has of a project instead: its Compose files, the variables
+of .env that they use, and its env, secret and small mounted files. It lists them first, and replaces no file.`,
+	}
 	f := c.Flags()
 	choiceFlag(f, &format, "format", "the output", "yaml", "json")
 	f.StringVarP(&output, "output", "o", "", "write to this `file`")
+	f.StringVar(&writeTo, "write-to", "", "write the files that the cluster has of the project -p into this `directory`")
+	f.BoolVarP(&s.yes, "yes", "y", false, "with --write-to: also if somebody who is no administrator has changed them")
 	f.BoolVarP(&quiet, "quiet", "q", false, "only check the files")
 	f.BoolVar(&s.files.NoInterpolation, "no-interpolate", false, "leave variables as they are written")
 	f.BoolVar(&s.files.NoEnvFiles, "no-env-resolution", false, "do not read the services' env_file")
@@ -69,7 +72,13 @@ func configCommand(s *session) *cobra.Command {
 		"hash", "lock-image-digests", "resolve-image-digests")
 	missingFlags(f, "--no-interpolate and --no-env-resolution print the files less resolved",
 		"no-consistency", "no-normalize", "no-path-resolution", "variables")
+	c.MarkFlagsMutuallyExclusive("write-to", "output")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if writeTo != "" && len(args) > 0 {
+			return errors.New("--write-to writes the whole project: name no service")
+		} else if writeTo != "" {
+			return s.writeOut(c.Context(), writeTo)
+		}
 		model, err := s.load(c.Context(), args)
 		if err != nil || quiet {
 			return err
