@@ -61,7 +61,7 @@ func (n *Network) Detach(ctx context.Context, uid string) error {
 
 func (n *Network) detach(ctx context.Context, uids ...string) error {
 	for _, uid := range uids {
-		n.sandboxes.Delete(uid)
+		closeNamespace(n.sandboxes.LoadAndDelete(uid))
 		if err := overlay.DeleteLink(deviceName(uid)); err != nil {
 			return fmt.Errorf("detach pod %s: %w", uid, err)
 		}

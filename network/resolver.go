@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -28,13 +29,7 @@ const toDockerDNS = `iifname "` + devicePrefix + `*" ip daddr ` + dockerDNS + ` 
 // resolvers is what the DNS server has to know of this peer's pods.
 type resolvers struct {
 	owners    atomic.Pointer[map[netip.Addr]string] // UIDs by address; never changed, only replaced
-	sandboxes sync.Map                              // of [sandbox], by UID: those that RouteResolver was called for
-}
-
-// sandbox finds a pod's network namespace. The ID tells it from that of a later process with the same pid.
-type sandbox struct {
-	pid int
-	id  string
+	sandboxes sync.Map                              // network namespaces as *os.File, by UID: see RouteResolver
 }
 
 // resolverRules lead questions to the cluster's DNS, before the rules of Services and host ports: those for dockerDNS,
@@ -52,22 +47,21 @@ func resolverRules(s nft.State, f Family) {
 
 // RouteResolver lets an attached pod reach the cluster DNS at Docker's address, 127.0.0.11, and enables
 // [Network.DialFrom] for it. It returns that address, or none where the pod has no IPv4 or the kernel's settings are
-// read-only. It is idempotent.
+// read-only. It is idempotent. The namespace is kept open until the pod is detached, so pid may end.
 //
 // The address is routed out of the pod, and translated here. So the pod has neither a socket nor a rule of ours: its
 // own DNS server can listen on 0.0.0.0:53, and it may flush its firewall.
 func (n *Network) RouteResolver(uid string, pid int) (netip.Addr, error) {
-	ns, err := netns.GetFromPid(pid)
+	ns, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("open the network namespace of pod %s: %w", uid, err)
 	}
-	defer ns.Close()
-	n.sandboxes.Store(uid, sandbox{pid: pid, id: ns.UniqueId()})
+	closeNamespace(n.sandboxes.Swap(uid, ns))
 	if !slices.ContainsFunc(n.cfg.Families, func(f Family) bool { return f.DNS.Is4() }) {
 		return netip.Addr{}, nil
 	}
 	at := netip.MustParseAddr(dockerDNS)
-	switch err := inNamespace(ns, func() error { return routeOut(at) }); {
+	switch err := inOpenNamespace(ns, func() error { return routeOut(at) }); {
 	case errors.Is(err, unix.EROFS):
 		return netip.Addr{}, nil
 	case err != nil:
@@ -123,13 +117,29 @@ func (n *Network) DialFrom(ctx context.Context, uid, network string, to netip.Ad
 	if !ok {
 		return nil, fmt.Errorf("pod %s is not attached", uid)
 	}
-	ns, err := netns.GetFromPid(known.(sandbox).pid)
+	var conn net.Conn
+	err := inOpenNamespace(known.(*os.File), func() (err error) {
+		conn, err = new(net.Dialer).DialContext(ctx, network, to.String())
+		return err
+	})
+	return conn, err
+}
+
+// inOpenNamespace is inNamespace for a file that may be closed meanwhile.
+func inOpenNamespace(ns *os.File, f func() error) error {
+	raw, err := ns.SyscallConn()
 	if err != nil {
-		return nil, fmt.Errorf("open the network namespace of pod %s: %w", uid, err)
+		return err
 	}
-	defer ns.Close()
-	if ns.UniqueId() != known.(sandbox).id {
-		return nil, fmt.Errorf("the sandbox of pod %s has ended", uid)
+	if closed := raw.Control(func(fd uintptr) { err = inNamespace(netns.NsHandle(fd), f) }); closed != nil {
+		return fmt.Errorf("the pod's sandbox has ended: %w", closed)
 	}
-	return dialIn(ns)(ctx, network, to.String())
+	return err
+}
+
+// closeNamespace closes what was taken out of resolvers.sandboxes, if anything.
+func closeNamespace(ns any, taken bool) {
+	if taken {
+		ns.(*os.File).Close()
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -184,17 +185,21 @@ func (w *worker) attach(ctx context.Context) error {
 		return nil // gone meanwhile; the next step makes another
 	}
 	ips := w.a.cfg.hostIPs()
-	if !pod.Spec.HostNetwork {
-		addrs, err := w.a.cfg.Network.Attach(ctx, string(pod.UID), sandbox.PID, spec.Ports(pod))
-		if err != nil {
-			return err
+	var resolver netip.Addr
+	err := sandbox.WithNetwork(func(pid int) (err error) {
+		if !pod.Spec.HostNetwork {
+			addrs, err := w.a.cfg.Network.Attach(ctx, string(pod.UID), pid, spec.Ports(pod))
+			if err != nil {
+				return err
+			}
+			ips = nil
+			for _, a := range addrs {
+				ips = append(ips, a.String())
+			}
 		}
-		ips = nil
-		for _, a := range addrs {
-			ips = append(ips, a.String())
-		}
-	}
-	resolver, err := w.a.cfg.resolver(pod, sandbox.PID)
+		resolver, err = w.a.cfg.resolver(pod, pid)
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ import (
 
 // Network gives a pod its addresses. Package network implements it.
 type Network interface {
-	// Attach wires the network namespace of pid, which is the pod's sandbox, and returns the
+	// Attach wires the network namespace of pid, which may end after the call, and returns the
 	// pod's addresses, one of each IP family of the cluster, its first family's first. Those
 	// of ports that have a HostPort are published on this machine from then on; one that is
 	// taken is an error, in the user's words. It is idempotent: for a pod that is attached it

@@ -61,7 +61,10 @@ func (w *worker) counters(ctx context.Context) (usage.Pod, error) {
 		return out, err
 	}
 	if !pod.Spec.HostNetwork {
-		out.Network, err = usage.Network("/proc", strconv.Itoa(sandbox.PID))
+		err = sandbox.WithNetwork(func(pid int) (err error) {
+			out.Network, err = usage.Network("/proc", strconv.Itoa(pid))
+			return err
+		})
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ESRCH) && !errors.Is(err, syscall.EINVAL) {
 			return out, err
 		} // else it has just ended

@@ -70,7 +70,8 @@ func (w *worker) unattended(finder processFinder) bool {
 			return false
 		}
 		pid, err := finder.Process(s, c.ID)
-		// In a virtual machine, as with Kata, a container never has a process that can be found.
+		// In a virtual machine, as with Kata, a container never has a process that can be found. Such a sandbox
+		// has an infra container.
 		gone := pid == 0 && (err == nil && known.pid != 0 || !lives(s.PID))
 		if gone && w.view.late == nil { // the engine has no event if conmon cannot fork, as in a fenced pod
 			w.markDirty()

@@ -144,11 +144,11 @@ func (s streams) Dial(ctx context.Context, namespace, pod string, port int32) (n
 	w.mu.Lock()
 	sandbox, host := w.view.sandbox, w.pod.Spec.HostNetwork
 	w.mu.Unlock()
-	dial := func(address string) (net.Conn, error) { return dialIn(ctx, sandbox.PID, address) }
+	dial := func(address string) (net.Conn, error) { return dialIn(ctx, sandbox, address) }
 	switch {
 	case host:
 		dial = func(address string) (net.Conn, error) { return (&net.Dialer{}).DialContext(ctx, "tcp", address) }
-	case sandbox == nil || !sandbox.Running || sandbox.PID == 0:
+	case sandbox == nil || !sandbox.Running:
 		return nil, fmt.Errorf("pod %s/%s is not running", namespace, pod)
 	}
 	conn, err := dial(net.JoinHostPort("127.0.0.1", strconv.Itoa(int(port))))

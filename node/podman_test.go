@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -88,6 +89,16 @@ func startPodmanWith(t *testing.T, registries string, storage int) (socket strin
 	t.Cleanup(func() {
 		if out, err := command("pod", "rm", "--all", "--force", "--time", "0").CombinedOutput(); err != nil {
 			t.Errorf("remove pods: %v: %s", err, out)
+		}
+		owners, _ := filepath.Glob(socket + ".*") // its only error is a bad pattern
+		for _, pins := range owners {             // a list clears away the pods' namespaces and control groups
+			rt, err := podman.New(podman.Config{Socket: socket, Owner: strings.TrimPrefix(pins, socket+".")})
+			if err == nil {
+				_, err = rt.List(context.Background(), nil)
+			}
+			if err != nil {
+				t.Error(err)
+			}
 		}
 		if err := service.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Error(err)

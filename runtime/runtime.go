@@ -47,12 +47,12 @@ type Runtime interface {
 	// be asked every few seconds.
 	Ping(ctx context.Context) error
 
-	// RunSandbox creates a sandbox and starts its infra container, which holds
-	// the namespaces. The containers of a sandbox can be created only after that.
+	// RunSandbox creates a sandbox with its namespaces, and starts an infra container if
+	// it needs one to hold them. The containers of a sandbox can be created only after that.
 	// On error nothing is left behind, as far as the engine still answers. ErrNoHandler
 	// if it does not know spec.Handler.
 	RunSandbox(ctx context.Context, spec SandboxSpec) (Sandbox, error)
-	// StopSandbox kills what still runs in the sandbox, the infra container last. Idempotent.
+	// StopSandbox kills what still runs in the sandbox, and then ends its namespaces. Idempotent.
 	StopSandbox(ctx context.Context, id string) error
 	// UpdateSandbox gives a running sandbox other resources, all of them; one that is 0 is
 	// unbounded from then on. s is as RunSandbox, List or Inspect returned it. ErrNotFound
@@ -81,7 +81,8 @@ type Runtime interface {
 	Inspect(ctx context.Context, id string) (Sandbox, error)
 	// Events calls f, one call at a time, for each change of a sandbox or container
 	// of this owner, until ctx ends (nil) or the stream breaks (the error). The caller
-	// lists after it has subscribed: ready is called once when the stream is established.
+	// lists after it has subscribed: ready is called once when the stream is established. A sandbox
+	// without an infra container does not end by itself, and has only the events of its containers.
 	Events(ctx context.Context, ready func(), f func(Event)) error
 
 	// Usage reads what the containers of a running sandbox have used so far, by
@@ -209,11 +210,14 @@ type IDRange struct{ First, Size uint32 }
 
 // Sandbox is the actual state of a sandbox.
 type Sandbox struct {
-	ID, Name   string
-	Labels     map[string]string
-	Created    time.Time
-	Running    bool // the infra container runs
-	PID        int  // of the infra container, whose /proc/PID/ns/net is the network; 0 if not running
+	ID, Name string
+	Labels   map[string]string
+	Created  time.Time
+	Running  bool // its namespaces are there, so containers can start in it
+	PID      int  // of the infra container; 0 if it has none, or is not running
+	// NetNS is the file that holds the network namespace of a running sandbox without an infra container; empty with
+	// the host's network. [Sandbox.WithNetwork] serves both kinds.
+	NetNS      string
 	Containers []Container
 }
 

@@ -124,7 +124,10 @@ func (m Machine) runSandbox(ctx context.Context, pod *v1.Pod) (runtime.Sandbox, 
 		return sandbox, err
 	}
 	if m.Network != nil {
-		if _, err := m.Network.Attach(ctx, string(UID), sandbox.PID, nil); err != nil {
+		if err := sandbox.WithNetwork(func(pid int) error {
+			_, err := m.Network.Attach(ctx, string(UID), pid, nil)
+			return err
+		}); err != nil {
 			return sandbox, err
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// errNoContainer says that a process is not a container's: its number is another's by now.
-var errNoContainer = errors.New("the process is in no control group of Podman's")
+// errNoGroup says that a sandbox has ended: its pins are gone, or the PID of its infra container is another's by now.
+var errNoGroup = errors.New("the sandbox has no control group")
 
 // cgroups reads the counters of containers and sets the limits of sandboxes, with
 // version 1 or 2 of control groups.
@@ -33,9 +33,8 @@ type cgroups struct {
 	unenforced runtime.Unenforced
 }
 
-// where has a path for each controller: of the control group of a sandbox's infra
-// container. That of another container of the sandbox has the same path but for the id.
-// Podman has the pids of a sandbox's containers only after a look at each, this one is known.
+// where has a path for each controller: of the control group that a sandbox's infra container
+// has, or would have. That of another container of the sandbox has the same path but for the id.
 type where struct{ spent, memory, cpu, pids, freezer string } // spent is cpuacct; the others may be empty
 
 // set notes the path of the controllers that are in the list.
@@ -79,9 +78,15 @@ func findCgroups(proc string) (*cgroups, error) {
 	return g, nil
 }
 
-// ofSandbox finds the sandbox whose infra container has that pid.
-func (g *cgroups) ofSandbox(pid int) (where, error) {
-	data, err := os.ReadFile(filepath.Join(g.proc, strconv.Itoa(pid), "cgroup"))
+// ofSandbox finds a sandbox that runs.
+func (g *cgroups) ofSandbox(s runtime.Sandbox) (where, error) {
+	if p := pinsOf(s.ID, s.Labels); p != "" {
+		if !p.ready() {
+			return where{}, errNoGroup
+		}
+		return g.ofPinned(s.ID)
+	}
+	data, err := os.ReadFile(filepath.Join(g.proc, strconv.Itoa(s.PID), "cgroup"))
 	if err != nil {
 		return where{}, err
 	}
@@ -100,7 +105,7 @@ func (g *cgroups) ofSandbox(pid int) (where, error) {
 		}
 	}
 	if !g.container.MatchString(w.spent) || !g.unenforced.Memory && !g.container.MatchString(w.memory) {
-		return where{}, errNoContainer
+		return where{}, errNoGroup
 	}
 	return w, nil
 }
@@ -180,23 +185,6 @@ func ifThere(err error) error {
 		return nil
 	}
 	return err
-}
-
-// defaultParent is where Podman puts pods if it manages control groups itself.
-const defaultParent = "libpod_parent"
-
-// sweep removes the control groups of a pod that is gone. Podman forgets those in the
-// hierarchies that have no controllers of its own: with version 1 or both, where it
-// manages them itself, each pod would leave two for good. One that is not empty stays.
-func (g *cgroups) sweep(podID string) error {
-	var errs []error
-	for _, mount := range g.all {
-		err := os.Remove(filepath.Join(mount, defaultParent, podID))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // number is the only one in a file.

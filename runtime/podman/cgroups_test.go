@@ -143,7 +143,7 @@ func TestSweep(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := groups.sweep(infraID); err != nil {
+	if err := groups.remove(t.Context(), infraID); err != nil {
 		t.Error(err)
 	}
 	for _, hierarchy := range []string{"cpu", "unified"} {

@@ -59,6 +59,9 @@ func (r *Runtime) createContainer(ctx context.Context, sandboxID string, c runti
 		if specErr != nil {
 			return "", specErr
 		}
+		if err := r.join(generator, in.sandbox); err != nil {
+			return "", err
+		}
 		r.limitPids(generator, c.PidsLimit)
 		var id string
 		id, err = r.create(ctx, r.engineOf(in.handler), generator.Name, func(ctx context.Context) (string, error) {
@@ -67,7 +70,7 @@ func (r *Runtime) createContainer(ctx context.Context, sandboxID string, c runti
 		})
 		if err == nil {
 			r.mu.Lock()
-			r.fresh[id] = freshContainer{created: time.Now(), infra: in.pid, limited: c.MemoryLimit != 0}
+			r.fresh[id] = freshContainer{created: time.Now(), sandbox: in.sandbox, limited: c.MemoryLimit != 0}
 			r.mu.Unlock()
 			return id, nil
 		}
@@ -81,7 +84,7 @@ func (r *Runtime) createContainer(ctx context.Context, sandboxID string, c runti
 // freshContainer is what the first start of a container has to know from its creation.
 type freshContainer struct {
 	created time.Time
-	infra   int  // pid of its sandbox's infra container
+	sandbox runtime.Sandbox
 	limited bool // its memory is
 }
 
@@ -97,7 +100,7 @@ func (r *Runtime) StartContainer(ctx context.Context, id string) error {
 	delete(r.fresh, id)
 	r.mu.Unlock()
 	if fresh.limited {
-		if err := r.watchBeforeStart(ctx, fresh.infra, id); err != nil {
+		if err := r.watchBeforeStart(ctx, fresh.sandbox, id); err != nil {
 			return fmt.Errorf("start container %s: %w", id, err)
 		}
 	}
@@ -106,7 +109,7 @@ func (r *Runtime) StartContainer(ctx context.Context, id string) error {
 	}); err != nil {
 		return fmt.Errorf("start container %s: %w", id, err)
 	}
-	r.watch(fresh.infra, id)
+	r.watch(fresh.sandbox, id)
 	return nil
 }
 

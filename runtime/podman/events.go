@@ -27,7 +27,7 @@ type event struct {
 }
 
 // Events implements runtime.Runtime. Podman's events of pods carry no labels, so
-// those of the infra containers, which do, stand for them.
+// those of the infra containers, which do, stand for them. A sandbox without one has no events.
 func (r *Runtime) Events(ctx context.Context, ready func(), f func(runtime.Event)) error {
 	err := r.events(ctx, ready, f)
 	r.described.Store(nil) // who comes back may be another version

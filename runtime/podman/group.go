@@ -46,7 +46,7 @@ func (r *Runtime) locate(s *runtime.Sandbox) (*cgroups, where, error) {
 	if err != nil {
 		return nil, where{}, err
 	}
-	at, err := groups.ofSandbox(s.PID)
+	at, err := groups.ofSandbox(*s)
 	if err != nil {
 		return nil, where{}, fmt.Errorf("find the control group of pod %s: %w", s.Name, err)
 	}

@@ -167,6 +167,10 @@ func (s *service) stop(t testing.TB) {
 	if out, err := s.command("pod", "rm", "--all", "--force", "--time", "0").CombinedOutput(); err != nil {
 		t.Errorf("remove pods: %v: %s", err, out)
 	}
+	left, _ := filepath.Glob(s.socket + ".*/*") // its only error is a bad pattern
+	for _, pins := range left {
+		newRuntime(t, s.socket, "any").clearAway(context.Background(), filepath.Base(pins), filepath.Dir(pins))
+	}
 	if err := s.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Errorf("stop service: %v", err)
 	}

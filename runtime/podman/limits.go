@@ -15,8 +15,8 @@ import (
 )
 
 // engineMemory is what a sandbox may use beyond the limit of its containers: Podman keeps
-// the infra container and a conmon for each container in the same control group, of about
-// 600 kB each.
+// a conmon for each container, and an infra container if there is one, in the same control
+// group, of about 600 kB each.
 const engineMemory = 8 << 20
 
 // UpdateSandbox implements runtime.Runtime. The control group of a pod is written to,
@@ -35,7 +35,7 @@ func (r *Runtime) UpdateSandbox(ctx context.Context, s runtime.Sandbox, res runt
 		}
 	}
 	err = groups.limitSandbox(s, res) // to the microsecond
-	if gone(err) || errors.Is(err, errNoContainer) {
+	if gone(err) || errors.Is(err, errNoGroup) {
 		return fmt.Errorf("update sandbox %s: it does not run: %w", s.Name, runtime.ErrNotFound)
 	}
 	if err != nil {
@@ -53,7 +53,7 @@ type setting struct {
 
 // limitSandbox bounds the control group that is above all of a sandbox's containers.
 func (g *cgroups) limitSandbox(s runtime.Sandbox, res runtime.Resources) error {
-	at, err := g.ofSandbox(s.PID)
+	at, err := g.ofSandbox(s)
 	if err != nil {
 		return err
 	}

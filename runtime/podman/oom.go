@@ -28,11 +28,11 @@ type watchedOOM struct {
 	began time.Time
 }
 
-// watch begins to watch a running container of a sandbox whose infra container has that
-// pid, unless it is watched. That it cannot be is no fault of the container's.
-func (r *Runtime) watch(pid int, id string) {
+// watch begins to watch a running container of a sandbox, unless it is watched. That it
+// cannot be is no fault of the container's.
+func (r *Runtime) watch(s runtime.Sandbox, id string) {
 	groups, err := r.cgroups()
-	if err != nil || groups.unenforced.Memory || pid == 0 {
+	if err != nil || groups.unenforced.Memory {
 		return
 	}
 	r.mu.Lock()
@@ -41,7 +41,7 @@ func (r *Runtime) watch(pid int, id string) {
 	if there {
 		return
 	}
-	at, err := groups.ofSandbox(pid)
+	at, err := groups.ofSandbox(s)
 	if err != nil {
 		return
 	}
@@ -69,7 +69,7 @@ func (r *Runtime) watch(pid int, id string) {
 
 // watchBeforeStart is watch for a container that has not run yet: a program can fill its memory, and be gone, before
 // Podman answers a start. Version 1 needs the container's own group, which Podman makes without running the program.
-func (r *Runtime) watchBeforeStart(ctx context.Context, pid int, id string) error {
+func (r *Runtime) watchBeforeStart(ctx context.Context, s runtime.Sandbox, id string) error {
 	groups, err := r.cgroups()
 	if err != nil || groups.unenforced.Memory {
 		return nil // there is nothing to watch
@@ -79,7 +79,7 @@ func (r *Runtime) watchBeforeStart(ctx context.Context, pid int, id string) erro
 			return err
 		}
 	}
-	r.watch(pid, id)
+	r.watch(s, id)
 	return nil
 }
 

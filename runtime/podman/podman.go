@@ -1,8 +1,9 @@
 // Package podman is a [runtime.Runtime] over the API of a Podman service, 4.3
 // or newer, reached by its unix socket.
 //
-// A sandbox is a Podman pod whose infra container holds the namespaces; its
-// network is none (or the host's) and is wired by package network afterwards.
+// A sandbox is a Podman pod whose namespaces are pinned to files (pinned.go) or, where
+// that will not do, held by an infra container. Its network is empty (or the host's)
+// and is wired by package network afterwards.
 // The package decides nothing: restarts, image policies, volumes and /etc files
 // are package node's. What a spec becomes is in translate.go, free of calls;
 // the other files make the calls. cmd/rookery constructs it, node calls it.
@@ -14,6 +15,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -46,6 +49,8 @@ type Config struct {
 	Registries string
 	// PidsLimit is how many processes and threads a new container may have; 0: no limit, as in Kubernetes.
 	PidsLimit int64
+	// AlwaysInfra gives every new sandbox an infra container, as Podman's own pods have one. It is for comparisons.
+	AlwaysInfra bool
 }
 
 // Runtime is a connection to Podman. It is safe for concurrent use, and holds
@@ -57,10 +62,17 @@ type Runtime struct {
 	authFile   string // see machineAuthFile
 	log        *slog.Logger
 	engine     *engine
-	pids       int64 // Config.PidsLimit
-	starts     chan struct{}
-	ends       chan struct{} // a token for each pod that is being removed
-	this       machine       // without what control groups tell
+	// pins is the directory with the [pins] of this owner's sandboxes. It is beside the socket: in memory, for root
+	// alone, one for each Podman, and known without asking.
+	pins string
+	// alwaysInfra is also true with SELinux: Podman reserves a pod's MCS level for its infra container, and labels the
+	// shared memory and the other containers after it.
+	alwaysInfra bool
+
+	pids   int64 // Config.PidsLimit
+	starts chan struct{}
+	ends   chan struct{} // a token for each pod that is being removed
+	this   machine       // without what control groups tell
 	// cgroups finds the counters of containers, once, when they are first asked for.
 	cgroups func() (*cgroups, error)
 
@@ -104,24 +116,32 @@ func New(cfg Config) (*Runtime, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure podman: %w", err)
 	}
+	_, noSELinux := os.Stat("/sys/fs/selinux/enforce")
+	socket := cmp.Or(cfg.Socket, DefaultSocket)
+	pins, err := filepath.Abs(socket + "." + url.PathEscape(cfg.Owner))
+	if err != nil {
+		return nil, fmt.Errorf("configure podman: %w", err)
+	}
 	return &Runtime{
 		owner: cfg.Owner, registries: cfg.Registries, authFile: machineAuthFile(), pids: cfg.PidsLimit,
-		log:       cmp.Or(cfg.Logger, slog.Default()),
-		engine:    newEngine(cmp.Or(cfg.Socket, DefaultSocket)),
-		starts:    make(chan struct{}, maxStarts),
-		ends:      make(chan struct{}, maxStarts), // a hundred removals at once would each take minutes
-		this:      this,
-		cgroups:   sync.OnceValues(func() (*cgroups, error) { return findCgroups("/proc") }),
-		adopt:     sync.OnceValue(func() error { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }),
-		preparing: make(chan struct{}, 1),
-		handlers:  newHandlers(cfg.Handlers),
-		homes:     map[string]home{},
-		ended:     map[string]endedAt{},
-		fresh:     map[string]freshContainer{},
-		creating:  map[string]int{},
-		oom:       map[string]watchedOOM{},
-		files:     map[string]files{},
-		accounts:  map[string]accounts{},
+		log:         cmp.Or(cfg.Logger, slog.Default()),
+		engine:      newEngine(socket),
+		pins:        pins,
+		starts:      make(chan struct{}, maxStarts),
+		ends:        make(chan struct{}, maxStarts), // a hundred removals at once would each take minutes
+		this:        this,
+		alwaysInfra: cfg.AlwaysInfra || noSELinux == nil,
+		cgroups:     sync.OnceValues(func() (*cgroups, error) { return findCgroups("/proc") }),
+		adopt:       sync.OnceValue(func() error { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }),
+		preparing:   make(chan struct{}, 1),
+		handlers:    newHandlers(cfg.Handlers),
+		homes:       map[string]home{},
+		ended:       map[string]endedAt{},
+		fresh:       map[string]freshContainer{},
+		creating:    map[string]int{},
+		oom:         map[string]watchedOOM{},
+		files:       map[string]files{},
+		accounts:    map[string]accounts{},
 	}, nil
 }
 

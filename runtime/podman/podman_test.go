@@ -54,6 +54,7 @@ func TestConformance(t *testing.T) {
 			Processes: true,
 		})
 	})
+	t.Run("pins", func(t *testing.T) { testPins(t, s) })
 }
 
 // TestPrepareClearsUp starts where a daemon was killed between making the pod that
@@ -62,7 +63,7 @@ func TestPrepareClearsUp(t *testing.T) {
 	requirePodman(t)
 	s := startService(t)
 	r := newRuntime(t, s.socket, "a")
-	if _, err := r.createPod(t.Context(), runtime.SandboxSpec{Name: "rookery-prepare-a"}); err != nil {
+	if _, err := r.createPod(t.Context(), podSpec("a", runtime.SandboxSpec{Name: "rookery-prepare-a"})); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.Prepare(t.Context()); err != nil {
@@ -78,7 +79,7 @@ func TestStorageIsKnownFromAContainer(t *testing.T) {
 	requirePodman(t)
 	s := startService(t)
 	r, asked := newRuntime(t, s.socket, "a"), newRuntime(t, s.socket, "b")
-	box, err := r.RunSandbox(t.Context(), runtime.SandboxSpec{Name: "a"})
+	box, err := r.RunSandbox(t.Context(), runtime.SandboxSpec{Name: "a", ShareProcesses: true})
 	if err != nil {
 		t.Fatal(err)
 	}

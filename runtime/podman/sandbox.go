@@ -1,6 +1,7 @@
 package podman
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ const cleanUpTime = 2 * time.Minute
 
 // Prepare lets Podman build the image of infra containers, which it does by the
 // first pod, and badly when several come at once. RunSandbox does it by
-// itself; called at startup it makes the first sandbox as fast as the others.
+// itself for the first sandbox that needs one.
 func (r *Runtime) Prepare(ctx context.Context) error {
 	select {
 	case r.preparing <- struct{}{}:
@@ -50,7 +51,7 @@ func (r *Runtime) prepare(ctx context.Context) error {
 	if err != nil || there {
 		return err
 	}
-	id, err := r.createPod(ctx, runtime.SandboxSpec{Name: name})
+	id, err := r.createPod(ctx, podSpec(r.owner, runtime.SandboxSpec{Name: name}))
 	if err != nil {
 		return err
 	}
@@ -71,8 +72,7 @@ func hasInfraImage(ctx context.Context) (bool, error) {
 	}), err
 }
 
-// RunSandbox implements runtime.Runtime by three API calls: create the pod,
-// start its infra container, inspect that for the PID.
+// RunSandbox implements runtime.Runtime by two API calls, and a third to start an infra container.
 func (r *Runtime) RunSandbox(ctx context.Context, spec runtime.SandboxSpec) (runtime.Sandbox, error) {
 	s, err := r.runSandbox(ctx, spec)
 	if err != nil {
@@ -85,43 +85,51 @@ func (r *Runtime) runSandbox(ctx context.Context, spec runtime.SandboxSpec) (run
 	if spec.Name == "" {
 		return runtime.Sandbox{}, errors.New("the name is empty")
 	}
+	if err := checkSysctls(spec); err != nil {
+		return runtime.Sandbox{}, err
+	}
+	if !r.alwaysInfra && !needsInfra(spec) && r.engine.sharesMounts(ctx) {
+		s, err := r.runPod(ctx, pinnedPodSpec(r.owner, r.pins, spec), spec)
+		if !errors.Is(err, errCannotPin) || ctx.Err() != nil {
+			return s, err
+		}
+		r.log.Warn("sandbox gets an infra container, and starts more slowly", "sandbox", spec.Name, "err", err)
+	}
 	if err := r.Prepare(ctx); err != nil {
 		return runtime.Sandbox{}, err
 	}
+	return r.runPod(ctx, podSpec(r.owner, spec), spec)
+}
+
+// runPod creates the pod of a sandbox and makes it run.
+func (r *Runtime) runPod(ctx context.Context, pod *entities.PodSpec, spec runtime.SandboxSpec) (runtime.Sandbox, error) {
 	release, err := r.slot(ctx)
 	if err != nil {
 		return runtime.Sandbox{}, err
 	}
 	defer release()
 	began := time.Now()
-	id, err := r.createPod(ctx, spec)
+	id, err := r.createPod(ctx, pod)
 	if err != nil {
 		if ctx.Err() != nil { // it may have been created all the same
 			go r.undoUnknown(ctx, spec.Name, began)
 		}
 		return runtime.Sandbox{}, err
 	}
-	infra, err := r.startInfra(ctx, spec.Name)
+	s, infra := runtime.Sandbox{ID: id, Name: spec.Name, Labels: pod.PodSpecGen.Labels}, ""
+	if pod.PodSpecGen.NoInfra {
+		err = r.pin(ctx, &s, spec)
+	} else {
+		infra, err = r.startInfra(ctx, &s, spec.Handler)
+	}
 	if err == nil {
-		err = r.checkHandler(ctx, home{id: id, name: spec.Name, handler: spec.Handler}, infra)
+		err = r.bound(ctx, s, spec.Resources)
 	}
 	if err != nil {
 		r.undo(ctx, id)
 		return runtime.Sandbox{}, err
 	}
-	s := runtime.Sandbox{
-		ID:      id,
-		Name:    spec.Name,
-		Labels:  podSpec(r.owner, spec).PodSpecGen.Labels,
-		Created: infra.Created,
-		Running: true,
-		PID:     infra.State.Pid,
-	}
-	if err := r.bound(ctx, s, spec.Resources); err != nil {
-		r.undo(ctx, id)
-		return runtime.Sandbox{}, err
-	}
-	r.remember(s, infra.ID)
+	r.remember(s, infra)
 	return s, nil
 }
 
@@ -139,9 +147,10 @@ func (r *Runtime) bound(ctx context.Context, s runtime.Sandbox, res runtime.Reso
 	return err
 }
 
-func (r *Runtime) createPod(ctx context.Context, spec runtime.SandboxSpec) (string, error) {
-	return r.create(ctx, r.engineOf(spec.Handler), infraName(spec.Name), func(ctx context.Context) (string, error) {
-		report, err := pods.CreatePodFromSpec(ctx, podSpec(r.owner, spec))
+func (r *Runtime) createPod(ctx context.Context, pod *entities.PodSpec) (string, error) {
+	service := r.engineOf(pod.PodSpecGen.Labels[labelHandler])
+	return r.create(ctx, service, infraName(pod.PodSpecGen.Name), func(ctx context.Context) (string, error) {
+		report, err := pods.CreatePodFromSpec(ctx, pod)
 		if err != nil {
 			return "", err
 		}
@@ -149,20 +158,22 @@ func (r *Runtime) createPod(ctx context.Context, spec runtime.SandboxSpec) (stri
 	})
 }
 
-func (r *Runtime) startInfra(ctx context.Context, sandbox string) (*inspection, error) {
+// startInfra starts the infra container of a new pod, completes s, and returns the container's id.
+func (r *Runtime) startInfra(ctx context.Context, s *runtime.Sandbox, handler string) (string, error) {
 	if err := do(ctx, r.engine, func(ctx context.Context) error {
-		return containers.Start(ctx, infraName(sandbox), nil)
+		return containers.Start(ctx, infraName(s.Name), nil)
 	}); err != nil {
-		return nil, fmt.Errorf("start infra container: %w", err)
+		return "", fmt.Errorf("start infra container: %w", err)
 	}
-	infra, err := r.inspect(ctx, infraName(sandbox))
+	infra, err := r.inspect(ctx, infraName(s.Name))
 	if err != nil {
-		return nil, fmt.Errorf("inspect infra container: %w", err)
+		return "", fmt.Errorf("inspect infra container: %w", err)
 	}
 	if infra.State == nil || !infra.State.Running {
-		return nil, errors.New("the infra container ended at once")
+		return "", errors.New("the infra container ended at once")
 	}
-	return infra, nil
+	s.Created, s.Running, s.PID = infra.Created, true, infra.State.Pid
+	return infra.ID, r.checkHandler(ctx, home{id: s.ID, name: s.Name, handler: handler}, infra)
 }
 
 // undo removes a pod whose creation failed half-way. Where the caller's time is
@@ -219,10 +230,16 @@ func (r *Runtime) StopSandbox(ctx context.Context, id string) error {
 	if err := group.Wait(); err != nil {
 		return fmt.Errorf("stop sandbox %s: %w", id, err)
 	}
-	if infra == "" {
-		return nil
+	if p := pinsOf(pod.ID, pod.Labels); p != "" {
+		if err = p.stop(); err == nil {
+			if err := p.release(); err != nil { // it has stopped all the same, and its removal tries again
+				r.log.Warn("namespaces of a stopped sandbox are left behind", "sandbox", pod.Name, "err", err)
+			}
+		}
+	} else if infra != "" {
+		err = r.StopContainer(ctx, infra, 0)
 	}
-	if err := r.StopContainer(ctx, infra, 0); err != nil {
+	if err != nil {
 		return fmt.Errorf("stop sandbox %s: %w", id, err)
 	}
 	return nil
@@ -250,17 +267,11 @@ func (r *Runtime) removePod(ctx context.Context, nameOrID string) error {
 	if err != nil && !errors.Is(err, runtime.ErrNotFound) {
 		return err
 	}
-	r.forget(nameOrID)
+	known := r.forget(nameOrID)
 	id := nameOrID // of one that is gone already: removed by a call whose answer came too late
 	if err == nil && report != nil && report.Id != "" {
 		id = report.Id
 	}
-	groups, err := r.cgroups()
-	if err == nil {
-		err = groups.sweep(id)
-	}
-	if err != nil { // the pod is gone all the same
-		r.log.Warn("control groups of a removed sandbox are left behind", "sandbox", id, "err", err)
-	}
+	r.clearAway(ctx, id, cmp.Or(known.sandbox.Labels[labelPins], r.pins)) // the socket may have had another path
 	return nil
 }

@@ -32,10 +32,13 @@ func (r *Runtime) remember(s runtime.Sandbox, infra string) {
 	r.homes[s.ID] = homeOf(s, infra)
 }
 
-func (r *Runtime) forget(id string) {
+// forget returns what was known of a sandbox.
+func (r *Runtime) forget(id string) home {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	known := r.homes[id]
 	delete(r.homes, id)
+	return known
 }
 
 // home returns what containers must know of a sandbox, from memory if it can.
@@ -59,9 +62,19 @@ func (r *Runtime) home(ctx context.Context, id string) (home, error) {
 // container in a list, but of none that the labels leave out: while an OCI runtime
 // hangs, its container's lock is held.
 func (r *Runtime) List(ctx context.Context, labels map[string]string) ([]runtime.Sandbox, error) {
+	var orphans map[string]bool
+	if len(labels) == 0 {
+		orphans = r.pinned()
+	}
 	out, err := r.list(ctx, labels)
 	if err != nil {
 		return nil, fmt.Errorf("list sandboxes: %w", err)
+	}
+	for _, s := range out {
+		delete(orphans, s.ID)
+	}
+	for id := range orphans {
+		r.clearAway(ctx, id, r.pins)
 	}
 	return out, nil
 }
@@ -143,6 +156,7 @@ func (r *Runtime) fill(ctx context.Context, out []runtime.Sandbox, all []entitie
 		}
 	}
 	for i := range out {
+		r.fillPinned(&out[i])
 		r.remember(out[i], infras[out[i].ID])
 	}
 	for _, c := range all {
@@ -162,7 +176,7 @@ func (r *Runtime) fill(ctx context.Context, out []runtime.Sandbox, all []entitie
 			}
 		}
 		if state.State == runtime.Running {
-			r.watch(s.PID, state.ID) // one that a former daemon started
+			r.watch(*s, state.ID) // one that a former daemon started
 		}
 		s.Containers = append(s.Containers, state)
 	}

@@ -88,7 +88,7 @@ func containerLabels(owner, sandbox string, more map[string]string) map[string]s
 	return out
 }
 
-// podSpec is the pod for a sandbox. Every namespace is given, so that
+// podSpec is the pod for a sandbox with an infra container. Every namespace is given, so that
 // containers.conf cannot change what a sandbox is.
 func podSpec(owner string, s runtime.SandboxSpec) *entities.PodSpec {
 	pod := specgen.PodSpecGenerator{}
@@ -108,7 +108,7 @@ func podSpec(owner string, s runtime.SandboxSpec) *entities.PodSpec {
 	if s.HostNetwork {
 		pod.NetNS = specgen.Namespace{NSMode: specgen.Host}
 	}
-	if s.HostNetwork || s.HostUTS { // the host's network goes with the host's name
+	if hostUTS(s) {
 		pod.UtsNs = specgen.Namespace{NSMode: specgen.Host}
 		pod.Hostname = ""
 	}
@@ -137,13 +137,14 @@ func podSpec(owner string, s runtime.SandboxSpec) *entities.PodSpec {
 type home struct {
 	id, name string
 	hostIPC  bool
-	pid      int    // of the infra container; 0: not known, or it does not run
-	infra    string // its id; empty: not known
+	sandbox  runtime.Sandbox // as it was last seen, without its containers
+	infra    string          // the id of its infra container; empty: not known, or it has none
 	handler  string
 }
 
 func homeOf(s runtime.Sandbox, infra string) home {
-	return home{s.ID, s.Name, s.Labels[labelHostIPC] != "", s.PID, infra, s.Labels[labelHandler]}
+	s.Containers = nil
+	return home{s.ID, s.Name, s.Labels[labelHostIPC] != "", s, infra, s.Labels[labelHandler]}
 }
 
 // containerSpec is the container c in the sandbox, from the image called image.
@@ -207,6 +208,9 @@ func holderSpec(owner string, in home, image string) *specgen.SpecGenerator {
 	g := &specgen.SpecGenerator{}
 	g.Name, g.Pod, g.Image = in.name+"-image-"+image[:min(12, len(image))], in.id, image
 	g.Labels = containerLabels(owner, in.name, nil)
+	if in.sandbox.Labels[labelPins] != "" {
+		g.NetNS = specgen.Namespace{NSMode: specgen.NoNetwork} // Podman would look for its default network
+	}
 	g.Entrypoint, g.Command = []string{"/"}, nil // an image of files only has none
 	g.RestartPolicy = "no"
 	g.UseImageResolvConf, g.UseImageHosts = true, true

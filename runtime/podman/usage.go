@@ -25,8 +25,8 @@ func (r *Runtime) usage(ctx context.Context, s runtime.Sandbox) (map[string]runt
 	if err != nil {
 		return nil, err
 	}
-	at, err := groups.ofSandbox(s.PID)
-	if gone(err) || errors.Is(err, errNoContainer) {
+	at, err := groups.ofSandbox(s)
+	if gone(err) || errors.Is(err, errNoGroup) {
 		return nil, fmt.Errorf("it does not run: %w", runtime.ErrNotFound)
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 // changes back; the file is where it is handled.
 //
 //	4.7  a root file system that is read-only has a read-only /dev/shm, too            sharedmemory.go
+//	4.7  a pod without an infra container may have a control group                     pinned.go
 //	4.8  libpod keeps its containers in SQLite, where there is no database of bbolt    store/database.go
 //	5.0  inspect gives a list of an entrypoint, and the name of a stop signal          inspect.go
 //	5.0  a container that ran when the machine lost its power has exit code 0          state.go

@@ -3,6 +3,7 @@ package runtimetest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"reflect"
 	"slices"
@@ -25,7 +26,7 @@ func testInfo(t *testing.T, f *fixture) {
 func testLifecycle(t *testing.T, f *fixture) {
 	before := time.Now().Add(-2 * time.Second)
 	s := f.sandbox("pod")
-	if !s.Running || s.PID == 0 || s.ID == "" || s.Name != f.name("pod") || s.Labels["test"] != "yes" || s.Labels[runtime.LabelOwner] != f.owner || s.Created.Before(before) {
+	if !s.Running || s.ID == "" || s.Name != f.name("pod") || s.Labels["test"] != "yes" || s.Labels[runtime.LabelOwner] != f.owner || s.Created.Before(before) {
 		t.Errorf("sandbox is %+v", s)
 	}
 	id, err := f.rt.CreateContainer(f.ctx, s.ID, f.spec("a", "run"))
@@ -57,7 +58,7 @@ func testLifecycle(t *testing.T, f *fixture) {
 	f.must("stop sandbox", f.rt.StopSandbox(f.ctx, s.ID))
 	now, err = f.rt.Inspect(f.ctx, s.ID)
 	f.must("inspect", err)
-	if now.Running || now.PID != 0 || len(now.Containers) != 1 || now.Containers[0].State != runtime.Exited || now.Containers[0].ExitCode != 137 {
+	if now.Running || now.PID != 0 || now.NetNS != "" || len(now.Containers) != 1 || now.Containers[0].State != runtime.Exited || now.Containers[0].ExitCode != 137 {
 		t.Errorf("stopped sandbox is %+v", now)
 	}
 	f.must("remove sandbox", f.rt.RemoveSandbox(f.ctx, s.ID))
@@ -154,7 +155,7 @@ func testStopGrace(t *testing.T, f *fixture) {
 
 // testDeadSandbox stops and removes a sandbox whose infra container is gone before its containers.
 func testDeadSandbox(t *testing.T, f *fixture) {
-	s := f.sandbox("pod")
+	s := f.withInfra("pod")
 	id := f.start(s, f.spec("a", "ignore"))
 	f.must("kill", kill(f, s))
 	f.poll("the sandbox is not running", func() bool {
@@ -180,7 +181,7 @@ func testAdopt(t *testing.T, f *fixture) {
 	next := f.Connect(t, f.owner)
 	list, err := next.List(f.ctx, nil)
 	f.must("list", err)
-	if len(list) != 1 || list[0].ID != s.ID || list[0].PID != s.PID || !list[0].Running || len(list[0].Containers) != 2 {
+	if len(list) != 1 || list[0].ID != s.ID || list[0].PID != s.PID || list[0].NetNS != s.NetNS || !list[0].Running || len(list[0].Containers) != 2 {
 		t.Fatalf("adopted %+v, want %+v", list, s)
 	}
 	if list[0].Labels["test"] != "yes" || list[0].Name != s.Name || !list[0].Created.Equal(s.Created) && list[0].Created.Sub(s.Created).Abs() > time.Second {
@@ -255,15 +256,15 @@ func testConcurrent(t *testing.T, f *fixture) {
 	t.Logf("%d pods in %s", pods, time.Since(began).Round(time.Millisecond))
 	list, err := f.rt.List(f.ctx, nil)
 	f.must("list", err)
-	pids := map[int]bool{}
+	networks := map[string]bool{}
 	for _, s := range list {
 		if !s.Running || len(s.Containers) != 1 || s.Containers[0].State != runtime.Running {
 			t.Errorf("sandbox is %+v", s)
 		}
-		pids[s.PID] = true
+		networks[fmt.Sprint(s.PID, s.NetNS)] = true
 	}
-	if len(pids) != pods {
-		t.Errorf("%d sandboxes run, want %d", len(pids), pods)
+	if len(networks) != pods {
+		t.Errorf("%d sandboxes run, want %d", len(networks), pods)
 	}
 	for _, s := range list {
 		go func() { errs <- f.rt.RemoveSandbox(f.ctx, s.ID) }()

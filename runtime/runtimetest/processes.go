@@ -122,10 +122,10 @@ func testSandboxLimit(t *testing.T, f *fixture) {
 	f.needsLimits()
 	s, err := f.rt.RunSandbox(f.ctx, runtime.SandboxSpec{Name: f.name("pod"), Resources: runtime.Resources{CPUShares: 256, CPUQuota: 50_000, CPUPeriod: 100_000, MemoryLimit: 64 << 20}})
 	f.must("run", err)
-	f.start(s, f.spec("a", "run"))
+	pid := f.container(s, f.start(s, f.spec("a", "run"))).PID
 	check := func(shares, weight, quota, max string, memory int64) {
 		t.Helper()
-		data, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", s.PID))
+		data, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 		f.must("read control group", err)
 		seen := 0
 		for line := range strings.Lines(string(data)) {
@@ -177,14 +177,24 @@ func testNamespaces(t *testing.T, f *fixture) {
 	}
 	own, shared := f.sandbox("own"), runtime.SandboxSpec{Name: f.name("host"), HostNetwork: true, HostPID: true, HostIPC: true}
 	c := f.container(own, f.start(own, f.spec("a")))
+	beside, self := f.container(own, f.start(own, f.spec("beside"))), os.Getpid()
 	for _, ns := range []string{"net", "ipc", "uts"} {
-		if link(c.PID, ns) != link(own.PID, ns) {
-			t.Errorf("container and sandbox do not share %s", ns)
+		if link(c.PID, ns) != link(beside.PID, ns) || link(c.PID, ns) == link(self, ns) {
+			t.Errorf("the sandbox's containers do not have one %s namespace of their own", ns)
 		}
 	}
-	self := os.Getpid()
-	if link(own.PID, "net") == link(self, "net") || link(c.PID, "pid") == link(own.PID, "pid") {
-		t.Error("a namespace is shared that should not be")
+	if link(c.PID, "pid") == link(beside.PID, "pid") {
+		t.Error("processes are shared")
+	}
+	f.must("find the network", own.WithNetwork(func(pid int) error {
+		if link(pid, "net") != link(c.PID, "net") {
+			t.Error("the sandbox's network is not that of its containers")
+		}
+		return nil
+	}))
+	name := f.guestSays(c.ID, runtime.ExecOptions{}, "readfile", "/proc/sys/kernel/hostname")
+	if env := f.guestSays(c.ID, runtime.ExecOptions{}, "env", "HOSTNAME"); strings.Join(strings.Fields(name+" "+env), " ") != "own own" {
+		t.Errorf("the host name is %q, and $HOSTNAME %q", name, env)
 	}
 	host, err := f.rt.RunSandbox(f.ctx, shared)
 	f.must("run", err)

@@ -26,7 +26,7 @@ func testEvents(t *testing.T, f *fixture) {
 		ended <- f.rt.Events(ctx, func() { close(ready) }, func(e runtime.Event) { events <- e })
 	}()
 	<-ready
-	s := f.sandbox("pod")
+	s := f.withInfra("pod")
 	id := f.start(s, f.spec("a", "exit", "0"))
 	f.until(s, id, runtime.Exited)
 	f.must("remove", f.rt.RemoveContainer(f.ctx, id))

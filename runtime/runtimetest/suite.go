@@ -144,6 +144,14 @@ func (f *fixture) sandbox(name string) runtime.Sandbox {
 	return s
 }
 
+// withInfra is a sandbox that needs an infra container, for its user namespace.
+func (f *fixture) withInfra(name string) runtime.Sandbox {
+	f.t.Helper()
+	s, err := f.rt.RunSandbox(f.ctx, runtime.SandboxSpec{Name: f.name(name), IDs: runtime.IDRange{First: 1 << 20, Size: 65536}})
+	f.must("run", err)
+	return s
+}
+
 func (f *fixture) spec(name string, args ...string) runtime.ContainerSpec {
 	return runtime.ContainerSpec{Name: f.name(name), Image: f.Image, Args: args, Labels: map[string]string{"which": name}}
 }

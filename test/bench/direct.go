@@ -12,9 +12,11 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
 
-// engine is a host's Podman, without its peer.
+// engine is a host's Podman, without its peer. Its pods are Podman's own, with an infra container.
 func (b *bench) engine(host string) (runtime.Runtime, error) {
-	return podman.New(podman.Config{Socket: b.lab.HostDir(host) + "/podman.sock", Owner: "bench", Logger: slog.New(slog.DiscardHandler)})
+	return podman.New(podman.Config{
+		Socket: b.lab.HostDir(host) + "/podman.sock", Owner: "bench", Logger: slog.New(slog.DiscardHandler), AlwaysInfra: true,
+	})
 }
 
 // directPods is how long Podman takes for as many pods of the sample as [replicas], all at once. They are removed again.

@@ -180,7 +180,7 @@ func TestImageDamagedByPowerLoss(t *testing.T) {
 // The image of infra containers: Podman would fail with each pod for ever.
 func TestInfraImageDamagedByPowerLoss(t *testing.T) {
 	labtest.Soak(t) // with -short: TestImageDamagedByPowerLoss
-	shared.Create(t, fmt.Sprintf(labtest.Plain, "whole"))
+	shared.Create(t, fmt.Sprintf(labtest.Plain, "whole")+"  shareProcessNamespace: true\n")
 	shared.WaitReady(t, patience, "whole")
 	out, err := shared.Podman(t, "images --format {{.Repository}}:{{.Tag}} --filter reference=localhost/podman-pause")
 	if err != nil {

@@ -9,6 +9,12 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -46,8 +52,9 @@ func (l *Lab) Form(ctx context.Context, flags []string, say func(string), images
 		return err
 	}
 	if err := l.until(ctx, "the first peer serves its API", func() error {
-		_, err := l.Run(ctx, first.Name, "rookery", "get", "--raw", "/readyz")
-		return err
+		return l.askFirst(func(api kubernetes.Interface) error {
+			return api.Discovery().RESTClient().Get().AbsPath("/readyz").MaxRetries(0).Do(ctx).Error()
+		})
 	}); err != nil {
 		return err
 	}
@@ -83,17 +90,45 @@ func (l *Lab) Form(ctx context.Context, flags []string, say func(string), images
 	return nil
 }
 
-// ready tells what is missing until want nodes are Ready.
-func (l *Lab) ready(ctx context.Context, want int) error {
-	out, err := l.Run(ctx, l.Hosts[0].Name, "rookery", "get", "nodes", "-o",
-		`jsonpath={range .items[*]}{.metadata.name}={.status.conditions[?(@.type=="Ready")].status} {end}`)
+// askFirst calls do with a client of the first peer, and closes its connection. To poll with `rookery get` instead
+// would keep a core busy while the peers start.
+func (l *Lab) askFirst(do func(kubernetes.Interface) error) error {
+	cfg, err := l.ConfigOn(l.Hosts[0].Name)
 	if err != nil {
 		return err
 	}
-	if got := strings.Count(out, "=True"); got != want {
-		return fmt.Errorf("%d of %d nodes are Ready: %s", got, want, out)
+	client, err := rest.HTTPClientFor(cfg)
+	if err != nil {
+		return err
 	}
-	return nil
+	defer utilnet.CloseIdleConnectionsFor(client.Transport)
+	api, err := kubernetes.NewForConfigAndClient(cfg, client)
+	if err != nil {
+		return err
+	}
+	return do(api)
+}
+
+// ready tells what is missing until want nodes are Ready.
+func (l *Lab) ready(ctx context.Context, want int) error {
+	return l.askFirst(func(api kubernetes.Interface) error {
+		nodes, err := api.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
+		var ready []string
+		for _, node := range nodes.Items {
+			for _, c := range node.Status.Conditions {
+				if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
+					ready = append(ready, node.Name)
+				}
+			}
+		}
+		if len(ready) != want {
+			return fmt.Errorf("%d of %d nodes are Ready: %v", len(ready), want, ready)
+		}
+		return nil
+	})
 }
 
 // until polls what until it holds, and gives up after four minutes or when ctx ends.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"sort"
 	"strings"
 	"syscall"
@@ -283,18 +284,44 @@ func weighPods() error {
 	return nil
 }
 
-// removeEmptyCgroups removes the control groups that crashed hosts left. One
-// that still has a process is somebody else's and cannot be removed anyway.
+// removeEmptyCgroups removes the control groups that crashed hosts left. One that still has a process is somebody
+// else's and cannot be removed anyway. A pod without an infra container may have none for a while: its pins tell.
 func removeEmptyCgroups() error {
-	roots, err := filepath.Glob("/sys/fs/cgroup/*/libpod_parent")
+	groups, err := filepath.Glob("/sys/fs/cgroup/*/libpod_parent/*")
+	unified, unifiedErr := filepath.Glob("/sys/fs/cgroup/libpod_parent/*")
+	if err := errors.Join(err, unifiedErr); err != nil {
+		return err
+	}
+	pinned, err := pinnedPods() // after the groups, since a pod gets its pins first
 	if err != nil {
 		return err
 	}
 	var errs []error
-	for _, root := range append(roots, "/sys/fs/cgroup/libpod_parent") {
-		errs = append(errs, removeEmptyBelow(root))
+	for _, group := range append(groups, unified...) {
+		if !pinned[filepath.Base(group)] {
+			errs = append(errs, removeEmptyBelow(group))
+		}
 	}
 	return errors.Join(errs...)
+}
+
+// pinnedPods are the ids of the pods whose namespaces are mounted in any mount namespace of the machine.
+func pinnedPods() (map[string]bool, error) {
+	processes, err := filepath.Glob("/proc/[0-9]*")
+	pods, seen := map[string]bool{}, map[string]bool{}
+	pin := regexp.MustCompile(`/([0-9a-f]{64})/uts `)
+	for _, process := range processes {
+		namespace, err := os.Readlink(process + "/ns/mnt")
+		if err != nil || seen[namespace] {
+			continue // it has ended, or is like another
+		}
+		mounts, err := os.ReadFile(process + "/mountinfo")
+		seen[namespace] = err == nil
+		for _, match := range pin.FindAllSubmatch(mounts, -1) {
+			pods[string(match[1])] = true
+		}
+	}
+	return pods, err
 }
 
 // removeEmptyBelow removes a control group and those below it, as far as they have no process.

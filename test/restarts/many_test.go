@@ -75,8 +75,9 @@ func TestManyPods(t *testing.T) {
 	if _, err := shared.API.CoreV1().ConfigMaps(v1.NamespaceDefault).Create(t.Context(), conf, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	shared.Create(t, nthOfMany(0)) // what the first pod leaves for good is no trace of the others
-	shared.WaitReady(t, patience, "many-0")
+	shared.Create(t, nthOfMany(0)) // what the first pod of each kind leaves for good is no trace of the others
+	shared.Create(t, nthOfMany(1))
+	shared.WaitReady(t, patience, "many-0", "many-1")
 	shared.Clear(t)
 	before := traces(t)
 

@@ -1,4 +1,4 @@
-// Package thread runs a function with mounts or a root directory that the rest of the process does not see.
+// Package thread runs a function with namespaces, mounts or a root directory that the rest of the process does not see.
 package thread
 
 import (

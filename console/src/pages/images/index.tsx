@@ -39,7 +39,7 @@ const columns: Column<Row>[] = [
     title: "Used by", sort: (image) => usersOf(image).join(),
     cell: (image) => (image.uses
       ? usersOf(image).map((one) => <p key={one}><User workload={one} />{image.later.includes(one) && " may get it at its next start"}</p>)
-      : <span class="soft">{titleOf(image).startsWith("localhost/podman-pause:") ? "Podman, for every pod" : "Nothing"}</span>),
+      : <span class="soft">{titleOf(image).startsWith("localhost/podman-pause:") ? "Podman, for some pods" : "Nothing"}</span>),
   },
 ];
 
