@@ -1,8 +1,6 @@
 package peer
 
 import (
-	"context"
-
 	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/internal/sitesettings"
@@ -16,8 +14,7 @@ func newSettings(p *Peer) *sitesettings.Keeper {
 	return sitesettings.New(sitesettings.Config{
 		Self: p.id.Name(), Version: p.cfg.Version, DataDir: p.cfg.DataDir, Daemon: *p.cfg.Settings, Store: settingsStore(p),
 		Peers: p.roster.Info, Records: p.registry.Peers, Leader: p.store.Leader, Do: p.remote.Do,
-		Admit: func(context.Context, siteconfig.Values, siteconfig.Values) error { return nil },
-		Log:   p.log.With("component", "settings"),
+		Admit: p.admitSiteAddress, Log: p.log.With("component", "settings"),
 	})
 }
 

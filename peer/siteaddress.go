@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/ingress"
+	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
 	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
 	"github.com/rundigitalplatform/rookery/peer/internal/siteaddress"
@@ -73,15 +75,23 @@ func (p *Peer) siteConsoles() (all []netip.AddrPort) {
 	return all
 }
 
-// checkSiteAddress says why the site cannot have these addresses, in the user's words. It asks the LAN, for two
-// seconds each.
-func (p *Peer) checkSiteAddress(ctx context.Context, addrs []netip.Addr) error {
-	services, err := p.api.Informers().Core().V1().Services().Lister().List(labels.Everything())
-	if err != nil {
-		return fmt.Errorf("list services: %w", err)
+// admitSiteAddress refuses a change of the settings that gives the site an address which it cannot have, in the user's
+// words. It asks the LAN, for two seconds each.
+func (p *Peer) admitSiteAddress(ctx context.Context, was, next siteconfig.Values) error {
+	const key = "site-address"
+	if next[key].Text == "" || next[key].Equal(was[key]) {
+		return nil
 	}
-	for _, addr := range addrs {
-		err = errors.Join(err, p.site.Check(ctx, addr, services))
+	services, refused := p.api.Informers().Core().V1().Services().Lister().List(labels.Everything())
+	if refused != nil {
+		return fmt.Errorf("list services: %w", refused)
 	}
-	return err
+	for text := range strings.SplitSeq(next[key].Text, ",") {
+		addr, err := netip.ParseAddr(strings.TrimSpace(text))
+		if err == nil {
+			err = p.site.Check(ctx, addr, services)
+		}
+		refused = errors.Join(refused, err)
+	}
+	return refused
 }

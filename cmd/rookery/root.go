@@ -14,13 +14,13 @@ const kubectlVerb = "kubectl"
 // rootExample has the ten commands that a first week needs.
 const rootExample = `  rookery up --detach                     # make a cluster, as root on the first machine
   rookery token create                    # print what to type on each further machine
+  rookery settings set site-address=IP    # one address that outlives any machine
   rookery compose up -d                   # run the Compose project of this directory
   rookery compose logs -f                 # follow its output
   rookery status                          # what is wrong, and what to do
   rookery console                         # sign in to the web console
   rookery volumes                         # where the data is, and how old its copies are
   rookery backup schedule /mnt/nas/site   # back everything up, daily
-  rookery alerts                          # who is told of a problem
   rookery upgrade                         # bring all machines to this version`
 
 const rootFooter = `Every kubectl verb works too: get, apply, logs, exec, rollout, describe and the others that

@@ -11,13 +11,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 	"github.com/rundigitalplatform/rookery/test/notes"
 )
 
 // address is all that the client knows of the site.
-const address = "10.77.0.1"
+const address = "10.77.0.150"
 
 // home is a site with files in dir. The hosts of both labs share that directory.
 type home struct {
@@ -32,13 +33,15 @@ func TestSiteOnNewMachines(t *testing.T) {
 	dir := t.TempDir()
 	var files map[string]string
 	if !t.Run("the site is saved", func(t *testing.T) {
-		h := &home{labtest.Cluster{Lab: labtest.Start(t, "lost", lab.Options{Env: []string{"ROOKERY_LAN_ZONE=home.arpa", "ROOKERY_REBALANCE_AFTER=2s"}, Peers: 3})}, dir}
+		// This setting is the peers' own, as one in their files would be. The new machines get it from the backup.
+		lost := lab.Options{Peers: 3, Env: []string{"ROOKERY_LAN_ZONE=home.arpa"}}
+		h := &home{labtest.Cluster{Lab: labtest.Start(t, "lost", lost)}, dir}
 		h.setUp(t)
 		files = sums(t, h.Lab)
 		h.answers(t, "at first")
 		saved := h.sh(t, "h3", "mkdir usb; rookery backup save usb --volumes --key-file key")
 		has(t, saved, "Verified: image localhost/wiki-web:latest", "the build contexts of", "The whole site can be restored")
-		for _, host := range labtest.Few(1, "h2", "h1", "h3") {
+		for _, host := range labtest.Few(1, h.holderFirst(t)...) {
 			h.lose(t, host)
 		}
 	}) {
@@ -51,7 +54,7 @@ func TestSiteOnNewMachines(t *testing.T) {
 	if err != nil || len(backups) != 1 {
 		t.Fatalf("there is %q, %v", backups, err)
 	}
-	h := &home{labtest.Cluster{Lab: labtest.Start(t, "new", lab.Options{Env: []string{"ROOKERY_LAN_ZONE=home.arpa", "ROOKERY_REBALANCE_AFTER=2s"}, Peers: 2, Blank: true})}, dir}
+	h := &home{labtest.Cluster{Lab: labtest.Start(t, "new", lab.Options{Peers: 2, Blank: true})}, dir}
 	restore := func(file string) []string {
 		return []string{"rookery", "backup", "restore", file, "--key-file", filepath.Join(dir, "key"), "--all"}
 	}
@@ -84,6 +87,7 @@ func (h *home) setUp(t *testing.T) {
 	for name, text := range map[string]string{"site.yaml": site, "key": "correct horse\n", "wiki/.env": "GREETING=hello\n"} {
 		must(t, os.WriteFile(filepath.Join(h.dir, name), []byte(text), 0o600))
 	}
+	h.sh(t, "h1", "rookery settings set site-address="+address+" rebalance-after=2s")
 	h.sh(t, "h1", "rookery apply -f site.yaml; echo 'a long password' | rookery users add alice --role view --password-file -")
 	h.sh(t, "h2", "cd wiki; chmod 600 token.txt; rookery compose up -d --wait")
 	h.sh(t, "h1", "rookery sync add door $PWD/followed --min-ready 1s --interval 1h")
@@ -134,6 +138,19 @@ func (h *home) answers(t *testing.T, when string) {
 	}
 	h.Resolves(t, lab.Client, "udp", address, "door.home.arpa. A", "A "+address)
 	t.Logf("%s, the client had all answers after %s", when, time.Since(began).Round(time.Second))
+}
+
+// holderFirst names the peers, and first the one that holds the address.
+func (h *home) holderFirst(t *testing.T) []string {
+	var status admin.Status
+	labtest.Eventually(t, patience, func() error {
+		err := h.JSON(t.Context(), &status, "h1", "sh", "-c", "rookery status -o json || :")
+		if err != nil || len(status.Addresses) != 1 || len(status.Addresses[0].Standby) != 2 {
+			return errors.Join(err, fmt.Errorf("the site's addresses are %+v", status.Addresses))
+		}
+		return nil
+	})
+	return append([]string{status.Addresses[0].Holder}, status.Addresses[0].Standby...)
 }
 
 // lose crashes a host once all volumes have a copy. In the long form it comes back, so that the next can die.
