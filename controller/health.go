@@ -128,7 +128,7 @@ func (h *health) carryOut(ctx context.Context, node *corev1.Node, v verdict) err
 			v.mute && pod.DeletionTimestamp != nil
 	}
 	if v.unfit {
-		unready, stays = slices.DeleteFunc(unready, t.serves), t.stranded
+		unready, stays = slices.DeleteFunc(unready, t.serves), t.stays
 	} else if v.mute {
 		unready = nil
 	}

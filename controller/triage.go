@@ -49,10 +49,17 @@ func (t triage) placeable(pod *corev1.Pod) bool {
 	})
 }
 
-// serves tells whether a pod keeps its traffic: it is stranded, and its controller has no ready one on another node.
+// stays tells whether a pod is left on an unfit peer. Unlike a dead one, that still has the files of hostPath volumes.
+func (t triage) stays(pod *corev1.Pod) bool {
+	volumes, _ := t.inherited(pod)
+	return t.stranded(pod) || pod.DeletionTimestamp == nil && !t.fenced(pod) &&
+		slices.ContainsFunc(volumes, func(pv *corev1.PersistentVolume) bool { return pv.Spec.HostPath != nil })
+}
+
+// serves tells whether a pod keeps its traffic: it stays, and its controller has no ready one on another node.
 func (t triage) serves(pod *corev1.Pod) bool {
 	owner := metav1.GetControllerOfNoCopy(pod)
-	return t.stranded(pod) && (owner == nil || !slices.ContainsFunc(t.pods, func(other *corev1.Pod) bool {
+	return t.stays(pod) && (owner == nil || !slices.ContainsFunc(t.pods, func(other *corev1.Pod) bool {
 		its := metav1.GetControllerOfNoCopy(other)
 		return its != nil && its.UID == owner.UID && other.Spec.NodeName != pod.Spec.NodeName && podutil.IsPodReady(other)
 	}))
