@@ -158,8 +158,8 @@ func (h held) refuseAddresses(addrs map[netip.Addr]bool) error {
 			return fmt.Errorf("%s is the address of a Service of the namespace %s: take it out of externalIPs; or %s",
 				a, of[0], sharing.Cure(of[0], h.namespace))
 		case ofCluster && !h.administrator && !h.shared[metav1.NamespaceSystem]:
-			return fmt.Errorf("%s is a peer's address, or in the network of pods or Services: use the type LoadBalancer or NodePort; or %s",
-				a, sharing.Cure(metav1.NamespaceSystem, h.namespace))
+			return fmt.Errorf("%s is a peer's address or the site's, or in the network of pods or Services: "+
+				"use the type LoadBalancer or NodePort; or %s", a, sharing.Cure(metav1.NamespaceSystem, h.namespace))
 		}
 	}
 	return nil

@@ -31,7 +31,8 @@ const holdersName = "FirstHolder"
 type Site struct {
 	// Networks are those of pods and Services.
 	Networks []netip.Prefix
-	// Peers are the ports of Rookery at each address of each peer. It is called concurrently. nil: there are none.
+	// Peers are the ports of Rookery at each address of each peer, and of the site. It is called concurrently. nil: there
+	// are none.
 	Peers func() ([]netip.AddrPort, error)
 	// Own are the ports that the daemon has on every peer, by the setting that moves them.
 	Own map[string][]published.Port

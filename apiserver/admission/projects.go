@@ -76,8 +76,8 @@ func (p projectRecords) Validate(ctx context.Context, a admission.Attributes, _ 
 
 // recordedFolders is what of compose.Folders leads to a machine's files.
 type recordedFolders struct {
-	Mode, Peer string
-	Sources    map[string]any
+	Mode, Peer, Directory string
+	Sources               map[string]any
 }
 
 func foldersOf(record *core.ConfigMap) (_ recordedFolders, err error) {

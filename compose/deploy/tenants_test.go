@@ -49,6 +49,9 @@ func TestOnlyAnAdministratorRecordsLiveFolders(t *testing.T) {
 	}
 	live.Common = "data"
 	u.must(update(live))
+	moved := live
+	moved.Directory = "/etc/cron.d" // where a restore would write
+	u.fails(update(moved), "only an administrator")
 	u.fails(update(compose.Folders{Mode: compose.CopiedFolders}), "only an administrator")
 	live.Sources["data"] = compose.Folder{Borrowed: "other/data", Path: "/app/data"}
 	u.fails(update(live), "only an administrator")

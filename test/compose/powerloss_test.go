@@ -28,6 +28,8 @@ func TestSurvivesItsMachine(t *testing.T) {
 	}
 	contains(t, cluster.Refused(t, "h1", "rookery", "settings", "set", "site-address="+client.IP), "MAC address")
 	cluster.Sh(t, "h1", "rookery settings set site-address="+site) // the tests after this one run with it
+	contains(t, cluster.Refused(t, "h1", "sh", "-c", `echo '{"apiVersion": "v1", "kind": "Service", "metadata": {"name": "api"},
+		"spec": {"externalIPs": ["`+site+`"], "ports": [{"port": 6443}]}}' | rookery create --dry-run=server -f -`), "reserved")
 
 	// All of it begins on the peer that holds the address.
 	var holder string
