@@ -1,17 +1,11 @@
 package peer
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
-	"k8s.io/apimachinery/pkg/labels"
-
+	"github.com/rundigitalplatform/rookery/apiserver/admission"
 	"github.com/rundigitalplatform/rookery/ingress"
-	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
 	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
 	"github.com/rundigitalplatform/rookery/peer/internal/siteaddress"
@@ -75,23 +69,16 @@ func (p *Peer) siteConsoles() (all []netip.AddrPort) {
 	return all
 }
 
-// admitSiteAddress refuses a change of the settings that gives the site an address which it cannot have, in the user's
-// words. It asks the LAN, for two seconds each.
-func (p *Peer) admitSiteAddress(ctx context.Context, was, next siteconfig.Values) error {
-	const key = "site-address"
-	if next[key].Text == "" || next[key].Equal(was[key]) {
-		return nil
-	}
-	services, refused := p.api.Informers().Core().V1().Services().Lister().List(labels.Everything())
-	if refused != nil {
-		return fmt.Errorf("list services: %w", refused)
-	}
-	for text := range strings.SplitSeq(next[key].Text, ",") {
-		addr, err := netip.ParseAddr(strings.TrimSpace(text))
-		if err == nil {
-			err = p.site.Check(ctx, addr, services)
+// heldBySite tells admission the addresses of the cluster itself. The site's are guarded as a peer's are.
+func (p *Peer) heldBySite() admission.Site {
+	held := p.roster.Site(p.cfg.DNS.LAN.Zone)
+	ofPeers := held.Peers
+	held.Peers = func() ([]netip.AddrPort, error) {
+		all, err := ofPeers()
+		for _, addr := range p.site.Reserved() {
+			all = append(all, netip.AddrPortFrom(addr, p.cfg.Ports.API))
 		}
-		refused = errors.Join(refused, err)
+		return all, err
 	}
-	return refused
+	return held
 }

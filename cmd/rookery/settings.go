@@ -27,6 +27,9 @@ import (
 // up the others for two minutes.
 const settingsPatience = 4 * time.Minute
 
+// restartTime is how long a peer that restarts may seem to be away.
+const restartTime = 30 * time.Second
+
 func settingsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "settings", Short: "Show and change the settings that all peers share",
@@ -143,16 +146,25 @@ func notStored(s admin.Settings, unset []string) (warnings []string) {
 // awaitSettings returns when no peer is about to apply s. The peer that is asked restarts too.
 func awaitSettings(ctx context.Context, client *admin.Client, s admin.Settings, out io.Writer) error {
 	var unanswered error
-	done, progressed := map[string]bool{}, time.Now()
+	done, progressed, told := map[string]bool{}, time.Now(), time.Time{}
+	busy := map[string]time.Time{} // when a peer was last known to be at it
 	for {
 		var pending []string
 		for _, p := range s.Peers {
-			if p.State == adminwire.SettingsPending || p.State == adminwire.SettingsIgnored && time.Since(progressed) < 10*time.Second {
-				pending = append(pending, p.Name)
-			} else if p.State == adminwire.SettingsApplied && !done[p.Name] {
+			if p.State == adminwire.SettingsPending || p.State == adminwire.SettingsIgnored && busy[p.Name].IsZero() {
+				busy[p.Name] = time.Now()
+			}
+			if p.State == adminwire.SettingsApplied && !done[p.Name] {
 				done[p.Name], progressed = true, time.Now()
 				fmt.Fprintf(out, "%s is done\n", p.Name)
+			} else if !done[p.Name] && p.State != adminwire.SettingsBlocked && time.Since(busy[p.Name]) < restartTime {
+				pending = append(pending, p.Name)
 			}
+		}
+		if len(pending) > 0 && time.Since(progressed) > restartTime && told != progressed {
+			told = progressed
+			fmt.Fprintf(out, "Waiting for %s. A peer that does not come back holds up the others for two minutes.\n",
+				strings.Join(pending, ", "))
 		}
 		switch {
 		case len(pending) == 0:

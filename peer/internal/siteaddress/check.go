@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -31,6 +32,18 @@ func (k *Keeper) unusable(addr netip.Addr) error {
 }
 
 const chooseAnother = "choose a free address of the LAN, outside of the DHCP range"
+
+// CheckAll is [Keeper.Check] for the value of the setting.
+func (k *Keeper) CheckAll(ctx context.Context, list string, services []*corev1.Service) (refused error) {
+	for text := range strings.SplitSeq(list, ",") {
+		addr, err := netip.ParseAddr(strings.TrimSpace(text))
+		if err == nil {
+			err = k.Check(ctx, addr, services)
+		}
+		refused = errors.Join(refused, err)
+	}
+	return refused
+}
 
 // Check says why the site cannot have an address, in the user's words; nil: it can, or has it. It asks the LAN, which
 // takes two seconds.

@@ -25,6 +25,8 @@ const (
 	settleTime = time.Second
 	// rereadTime is how soon the record has a file that was edited, such as one with a new token.
 	rereadTime = 5 * time.Minute
+	// servingTime bounds the wait for [Config.Serving].
+	servingTime = 20 * time.Second
 )
 
 // Config is what a [Keeper] needs; all of it is required.
@@ -35,6 +37,8 @@ type Config struct {
 	Peers                  func() []admin.PeerInfo
 	Records                func() ([]cluster.Peer, error)
 	Leader                 func() string
+	// Serving tells whether this peer could take the site's address, if that has one. Its turn lasts until then.
+	Serving func() bool
 	// Do sends a request to another peer.
 	Do func(peer string, r *http.Request) (*http.Response, error)
 	// Admit refuses a change for what only a running peer can find. It is asked on the peer that got the request.
@@ -68,6 +72,11 @@ func (k *Keeper) Run(ctx context.Context) error {
 	k.kept = kept.Ready()
 	if err = errors.Join(err, k.kept.Write(k.cfg.DataDir)); err != nil {
 		k.cfg.Log.Warn("the copy of the site's settings has to be written again", "err", err)
+	}
+	for began := time.Now(); !k.cfg.Serving() && time.Since(began) < servingTime; {
+		if !backoff.Sleep(ctx, time.Second/10) {
+			return nil
+		}
 	}
 	prefixes := []string{siteconfig.Prefix, siteconfig.SecretsPrefix, cluster.PeersPrefix}
 	return wake.On(ctx, k.cfg.Store, prefixes, func(ctx context.Context, changed <-chan struct{}) error {

@@ -87,7 +87,8 @@ func (s *site) run(ctx context.Context, m *machine, dir string) {
 		life, restart := context.WithCancel(ctx)
 		k := New(Config{
 			Self: m.name, Version: "2", DataDir: dir, Store: s.store, Peers: s.peers, Records: s.records, Do: s.do,
-			Leader: func() string { return "h1" }, Log: slog.New(slog.DiscardHandler),
+			Serving: func() bool { return true },
+			Leader:  func() string { return "h1" }, Log: slog.New(slog.DiscardHandler),
 			Admit: func(context.Context, siteconfig.Values, siteconfig.Values) error { return nil },
 			Daemon: siteconfig.Daemon{
 				Definitions: []siteconfig.Definition{{Key: "zone"}, {Key: "token"}, {Key: "port", Default: "80"}},

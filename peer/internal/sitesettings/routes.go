@@ -163,7 +163,7 @@ func (k *Keeper) verdictOf(ctx context.Context, peer string, p proposal) (v verd
 	switch status := peerhttp.Status(err); {
 	case err == nil:
 	case status != http.StatusNotFound && status != http.StatusForbidden:
-		v.Refusal = fmt.Sprintf("the daemon could not be asked (%v): try again when `rookery status` shows it as well", err)
+		v.Refusal = fmt.Sprintf("the daemon could not be asked (%v): try again when `rookery status` shows that peer as ready or as down", err)
 	case len(p.Set) > 0:
 		v.Refusal = "an older version of Rookery would ignore the site's settings: run `rookery upgrade` first"
 	}
