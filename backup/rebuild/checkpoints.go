@@ -20,7 +20,8 @@ const (
 
 // withoutCheckpoints is nil for a Checkpoint: its data is in no backup, and one that was being restored would hold its
 // pods for good. The garbage collector then deletes its VolumeSnapshots, so these lose the finalizer of a restore.
-// A live folder's own VolumeSnapshot has no data either, and is given to the garbage collector by an owner that is gone.
+// The VolumeSnapshots that Rookery has taken by itself have no data either, and are given to the garbage collector by an
+// owner that is gone.
 func withoutCheckpoints(kv *raftstore.KV) (*raftstore.KV, error) {
 	if strings.HasPrefix(kv.Key, checkpoints) {
 		return nil, nil
@@ -32,7 +33,7 @@ func withoutCheckpoints(kv *raftstore.KV) (*raftstore.KV, error) {
 	if err := snapshot.UnmarshalJSON(kv.Value); err != nil {
 		return nil, fmt.Errorf("restore %s: %w", kv.Key, err)
 	}
-	if labels := snapshot.GetLabels(); labels[folder.SnapshotLabel]+labels[folder.ReplacedLabel] != "" {
+	if labels := snapshot.GetLabels(); labels[folder.SnapshotLabel]+labels[folder.RecentLabel]+labels[folder.ReplacedLabel] != "" {
 		owners := snapshot.GetOwnerReferences()
 		for i := range owners {
 			owners[i].UID = "before-the-restore"

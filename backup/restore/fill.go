@@ -140,7 +140,9 @@ func (f Filler) Targets(ctx context.Context, targets map[string]Target) error {
 	}
 	// Each volume has its own checksum, so damage to one is no reason to leave others waiting.
 	b, err := backup.Salvage(file, f.From.Key, visit)
-	failed = append(failed, images.finish())
+	if unloaded := images.finish(); ctx.Err() == nil { // else it is not the backup's fault
+		failed = append(failed, unloaded)
+	}
 	switch {
 	case errors.Is(err, errEnough):
 	case err != nil && !errors.Is(errors.Join(failed...), err): // else it is told

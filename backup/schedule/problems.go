@@ -70,11 +70,11 @@ func (l ledger) problems(to string) []Problem {
 	p := Problem{
 		ID: "backup/damaged", Critical: len(flawed) == len(l.Files),
 		What: fmt.Sprintf("the backup %s in %s %s", newest, to, l.Files[newest].describe()),
-		Do: "check that disk or server, and what else writes to it. Then delete what `rookery backup list` marks as " +
+		Do: "check that disk or server, and what else writes to it. Then delete any that `rookery backup list` marks as " +
 			"damaged, and run `rookery backup schedule --now`; or choose another `rookery backup schedule DESTINATION`",
 	}
 	if len(flawed) > 1 {
-		p.What += fmt.Sprintf(", and %d more cannot be relied on", len(flawed)-1)
+		p.What += fmt.Sprintf(", and %d more are or were as well", len(flawed)-1)
 	}
 	if p.Critical {
 		p.What += "; no good backup is left"

@@ -172,7 +172,7 @@ func TestReadingBack(t *testing.T) {
 			clear(s.files)
 			s.taker.island = true
 			s.leadFor(time.Minute)
-			s.want("", "has vanished, and 2 more cannot be relied on; no good backup is left")
+			s.want("", "has vanished, and 2 more are or were as well; no good backup is left")
 		},
 		"one that is put back is good again": func(s *site) {
 			rot(s, 2)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,7 +108,8 @@ func restoreSite(ctx context.Context, o *restoreOptions, plan *wholesite.Plan, f
 	if err := restoredFromIn(dataDir()).note(plan.Backup, restoredWhole); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, `All that the backup has is back on %s, and its pods start. rookery status shows them.
+	plan.DescribeLeftOut(out)
+	_, err = fmt.Fprintf(out, `The site is back on %s, and its pods start. rookery status shows them.
   Add the other machines:    rookery peers add USER@HOST…   (or rookery token create)
   They get copies of the volumes and images, and their share of the pods; those with live folders stay here.
 `, peer.Name)
@@ -127,7 +129,7 @@ func (o *restoreOptions) startPeer(ctx context.Context, file restore.File, out i
 		}
 		fmt.Fprintln(out, "Starting the peer:", filepath.Base(start.Path), strings.Join(start.Args[1:], " "))
 		if start.Stdout, start.Stderr = out, out; start.Run() != nil {
-			return none, errors.New("the peer did not start: `rookery check` says what this machine lacks")
+			return none, cmp.Or(context.Cause(ctx), errors.New("the peer did not start: `rookery check` says what this machine lacks"))
 		}
 	}
 	id, err := identity.Load(dataDir())
@@ -139,7 +141,7 @@ func (o *restoreOptions) startPeer(ctx context.Context, file restore.File, out i
 	return wholesite.Peer{
 		Name: id.Name(), API: client.api, Pools: client.Pools,
 		Engine: func(ctx context.Context) (restore.Engine, error) { return engineOf(ctx, client, id.Name()) },
-		Filler: func(on func(string) string) restore.Filler { return o.fillerOn(on, client, file, out) },
+		Filler: func(on func(string) string) restore.Filler { return o.fillerOn(on, client, file, withAliases(out)) },
 	}, err
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
+	"github.com/rundigitalplatform/rookery/internal/compose/projectdir"
 	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 )
 
@@ -23,9 +24,10 @@ const maxCollected = 64 << 10
 
 const dotEnv = ".env"
 
-// Collect returns what a project is made from, to be stored with it: its Compose files, the variables that these use,
-// and the env files and small text files of its directory that its services get. No other variable of the process or of
-// .env is among them. It fails if a Compose file cannot be had, as one from standard input.
+// Collect returns what a project is made from, to be stored with it: its Compose files with those that they include
+// and extend, the variables that these use, and the env files and small text files of its directory that its services
+// get. No other variable of the process or of .env is among them. It fails if a Compose file cannot be had, as one from
+// standard input.
 func Collect(model *types.Project) (compose.Files, error) { return Options{}.Collect(model) }
 
 // Collect is [Collect] for a project that was read with these options.
@@ -47,6 +49,11 @@ func (o Options) Collect(model *types.Project) (compose.Files, error) {
 			return compose.Files{}, err
 		}
 		c.files.Compose = append(c.files.Compose, name)
+	}
+	for i := 0; i < len(c.files.Files); i++ { // which grows
+		for _, name := range projectdir.Included(c.files.Files[i]) {
+			c.addIncluded(name)
+		}
 	}
 	for _, name := range model.ServiceNames() {
 		if err := c.addEnvFiles(model.Services[name]); err != nil {
@@ -103,6 +110,14 @@ func (c *collector) addEnvFiles(service types.ServiceConfig) error {
 		}
 	}
 	return nil
+}
+
+// addIncluded takes a file of the project's directory if there is room. A restore names those that are missing.
+func (c *collector) addIncluded(name string) {
+	before := c.files.Files
+	if filepath.IsLocal(name) && !c.has(name) && (c.addText(name, filepath.Join(c.dir, name)) != nil || c.files.Validate() != nil) {
+		c.files.Files = before
+	}
 }
 
 // addMounted takes a file only if all may read it, as they may its copy. Whoever edits the project is asked for the

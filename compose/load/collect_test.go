@@ -72,6 +72,16 @@ services:
 	}
 }
 
+func TestIncludedAndExtendedFilesAreCollected(t *testing.T) {
+	texts := collected(t, projectOf(t, map[string]string{
+		"compose.yaml": "include: [db.yaml]", "db.yaml": "services: {db: {extends: {file: base.yaml, service: base}}}",
+		"base.yaml": "services: {base: {image: 'postgres:${TAG}'}}", ".env": "TAG=17\n",
+	}))
+	if image := projectOf(t, texts).Services["db"].Image; image != "postgres:17" {
+		t.Errorf("%q give the image %s", texts, image)
+	}
+}
+
 func TestAnEnvFileIsCollectedAsItIs(t *testing.T) {
 	texts := collected(t, projectOf(t, map[string]string{
 		"compose.yaml": "services: {web: {image: 'nginx:${TAG}', env_file: .env}}", ".env": "# mine\nA=b\n",

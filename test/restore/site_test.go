@@ -73,7 +73,8 @@ func TestSiteOnNewMachines(t *testing.T) {
 	h.sh(t, "h1", "rookery -n shop delete pod web --ignore-not-found --force; rookery apply -f site.yaml") // it has no controller
 	sameSums(t, h.Lab, files)
 	h.answers(t, "on two")
-	h.sh(t, "h2", "rookery compose -p wiki config --write-to copy; for f in compose.yaml .env token.txt; do cmp wiki/$f copy/$f; done")
+	h.sh(t, "h2", "rookery compose -p wiki config --write-to copy; for f in compose.yaml token.txt; do cmp wiki/$f copy/$f; done")
+	has(t, h.sh(t, "h2", "cd copy; cat .env; rookery compose ps"), "GREETING=hello", "wiki-web-1")
 	t.Log(h.sh(t, "h1", "rookery status || :"))
 }
 

@@ -30,6 +30,7 @@ func (s *session) writeOut(ctx context.Context, dir string) error {
 	if to.Path, err = filepath.Abs(dir); err != nil {
 		return err
 	}
+	project.Files = project.FilesFor(to.Path)
 	fmt.Fprintf(s.Out, "The files of project %s go to:\n", project.Name)
 	differing, err := to.Announce(s.Out, project.Files)
 	if err != nil || s.dryRun {

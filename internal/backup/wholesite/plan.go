@@ -136,7 +136,7 @@ func (p *Plan) folders() (all []projectdir.Folder) {
 
 // filesOf leaves out the files that a live folder has, and adds the symlinks that led to folders.
 func (p *Plan) filesOf(one project) []projectdir.File {
-	files := slices.Clone(one.Files)
+	files := one.FilesFor(one.Directory)
 	for _, f := range one.Folders {
 		named := filepath.Join(one.Directory, f.Source)
 		if filepath.IsAbs(f.Source) || named == f.Path {
@@ -199,14 +199,21 @@ func (p *Plan) Describe(out io.Writer) error {
 		if one.EditedBy != "" && len(one.Files) > 0 {
 			fmt.Fprintf(out, "  %q, who is no administrator, has changed these files: read them before you run `up`.\n", one.EditedBy)
 		}
+	}
+	p.DescribeLeftOut(out)
+	return nil
+}
+
+// DescribeLeftOut says what of the projects' directories is not written.
+func (p *Plan) DescribeLeftOut(out io.Writer) {
+	for _, one := range p.projects {
 		for _, lack := range one.Lacks {
-			fmt.Fprintf(out, "  It lacks %s.\n", printable.Line(lack))
+			fmt.Fprintf(out, "Project %s lacks %s.\n", one.Name, printable.Line(lack))
 		}
 	}
 	for _, what := range p.leftOut {
 		fmt.Fprintf(out, "Not written: %s.\n", what)
 	}
-	return nil
 }
 
 // WriteFiles writes the projects' directories. It needs no peer, and comes before one starts any container.

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -61,6 +62,11 @@ func (n *namespace) addFiles(p *Project) {
 		}
 		p.Files = append(p.Files, File{Name: f.Name, Content: []byte(f.Text), Mode: mode})
 	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(declared.needed))) {
+		if !slices.ContainsFunc(p.Files, func(f File) bool { return f.Name == name }) {
+			p.Lacks = append(p.Lacks, name+": its Compose files name that, and the cluster does not have it")
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(declared.objects)) {
 		if slices.ContainsFunc(p.Files, func(f File) bool { return f.Name == name }) {
 			continue
@@ -74,9 +80,85 @@ func (n *namespace) addFiles(p *Project) {
 	}
 }
 
+// FilesFor returns the files for a directory, with what .env needs for Compose to find this project there. A project
+// that is taken for another would be started a second time, on the same data.
+func (p Project) FilesFor(dir string) []File {
+	var lines []string
+	if strings.ToLower(filepath.Base(dir)) != p.Name {
+		lines = append(lines, "COMPOSE_PROJECT_NAME="+p.Name)
+	}
+	if !p.hasUsualFiles() {
+		lines = append(lines, "COMPOSE_FILE="+strings.Join(p.composeFiles, ":"))
+	}
+	if len(p.profiles) > 0 {
+		lines = append(lines, "COMPOSE_PROFILES="+strings.Join(p.profiles, ","))
+	}
+	files := slices.Clone(p.Files)
+	if len(files) == 0 || len(lines) == 0 {
+		return files
+	}
+	i := slices.IndexFunc(files, func(f File) bool { return f.Name == ".env" })
+	if i < 0 {
+		i, files = len(files), append(files, File{Name: ".env", Mode: 0o600})
+	}
+	for _, line := range lines {
+		name, value, _ := strings.Cut(line, "=")
+		if text := string(files[i].Content); !strings.Contains("\n"+text, "\n"+name+"=") && !strings.ContainsAny(value, "'\n") {
+			files[i].Content = fmt.Appendf(nil, "%s='%s'\n%s", name, value, text)
+		}
+	}
+	return files
+}
+
+// hasUsualFiles tells whether Compose finds the project's files by itself.
+func (p Project) hasUsualFiles() bool {
+	usual := regexp.MustCompile(`^((docker-)?compose\.ya?ml(:(docker-)?compose\.override\.ya?ml)?)?$`)
+	return usual.MatchString(strings.Join(p.composeFiles, ":"))
+}
+
+// Included returns the files that a Compose file includes or extends, by their paths from the project's directory. One
+// that is named by a variable is left out.
+func Included(f compose.File) (names []string) {
+	var model struct {
+		Include  []any
+		Services map[string]struct{ Extends any }
+	}
+	if yaml.Unmarshal([]byte(f.Text), &model) != nil {
+		return nil // `up` says what is wrong with it
+	}
+	var add func(value any, keys ...string)
+	add = func(value any, keys ...string) {
+		switch v := value.(type) {
+		case string:
+			if !path.IsAbs(v) {
+				v = path.Join(path.Dir(f.Name), v)
+			}
+			if !strings.Contains(v, "$") {
+				names = append(names, v)
+			}
+		case []any:
+			for _, each := range v {
+				add(each, keys...)
+			}
+		case map[string]any:
+			for _, key := range keys {
+				add(v[key])
+			}
+		}
+	}
+	add(model.Include, "path", "env_file")
+	for _, service := range model.Services {
+		if long, is := service.Extends.(map[string]any); is { // the short form names a service
+			add(long, "file")
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
 // declarations are what Compose files say of other files, by their clean paths.
 type declarations struct {
 	private []string          // the Compose files themselves, and env files
+	needed  []string          // env files that are required, and Compose files that are included or extended
 	objects map[string]string // the name of the secret or config that is made from each
 }
 
@@ -94,17 +176,21 @@ func (d *declarations) add(f compose.File) {
 	if d.private = append(d.private, f.Name); yaml.Unmarshal([]byte(f.Text), &model) != nil {
 		return // `up` says what is wrong with it
 	}
+	d.private, d.needed = append(d.private, Included(f)...), append(d.needed, Included(f)...)
 	for _, service := range model.Services {
 		files, isList := service.EnvFile.([]any)
 		if !isList {
 			files = []any{service.EnvFile}
 		}
 		for _, file := range files {
-			if long, is := file.(map[string]any); is {
+			long, is := file.(map[string]any)
+			if is {
 				file = long["path"]
 			}
-			if name, is := file.(string); is {
-				d.private = append(d.private, path.Clean(name))
+			if name, is := file.(string); is && !strings.Contains(name, "$") {
+				if d.private = append(d.private, path.Clean(name)); long["required"] != false {
+					d.needed = append(d.needed, path.Clean(name))
+				}
 			}
 		}
 	}

@@ -71,7 +71,7 @@ type Folder struct {
 // Command begins a command for the project, in its directory.
 func (p Project) Command() string {
 	words := []string{"rookery compose -p", p.Name}
-	if len(p.composeFiles) != 1 || !slices.Contains([]string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}, p.composeFiles[0]) {
+	if !p.hasUsualFiles() {
 		for _, name := range p.composeFiles {
 			words = append(words, "-f", quoted(name))
 		}
@@ -137,6 +137,7 @@ func (all Objects) Projects() (projects []Project) {
 		if f := SiteOf(n.configMaps[SiteName]).Folders; f.Mode == compose.LiveFolders {
 			p.Peer, p.Directory, p.Vouched = cmp.Or(f.Peer, p.Peer), cmp.Or(f.Directory, p.Directory), f.Directory != ""
 			p.Folders = n.folders(f)
+			p.Lacks = unclaimed(f, p.Folders)
 		}
 		n.addFiles(&p)
 		projects = append(projects, p)
@@ -160,6 +161,17 @@ func (n *namespace) folders(recorded compose.Folders) (all []Folder) {
 		})
 	}
 	return all
+}
+
+// unclaimed says which of the recorded folders are not among those that were found.
+func unclaimed(recorded compose.Folders, found []Folder) (lacks []string) {
+	for _, source := range slices.Sorted(maps.Keys(recorded.Sources)) {
+		f := recorded.Sources[source]
+		if f.Top == source && f.Stays == "" && !slices.ContainsFunc(found, func(one Folder) bool { return one.Source == source }) {
+			lacks = append(lacks, "its live folder "+f.Path+": no claim says that it has those files")
+		}
+	}
+	return lacks
 }
 
 func (n *namespace) usesOf(claim string) (used, written bool) {

@@ -87,6 +87,36 @@ func TestPathsComeFromWhatOnlyAnAdministratorCanWrite(t *testing.T) {
 	}
 }
 
+func TestFilesThatAreNotStoredAreNamed(t *testing.T) {
+	p := projectOf(t, "live", compose.File{Name: "lib/base.yaml"}, compose.File{Name: "compose.yaml", Text: `{
+  include: [../other.yaml, {path: [lib/gone.yaml]}],
+  services: {a: {extends: {file: lib/base.yaml}, env_file: [../shared.env, {path: optional.env, required: false}]}, b: {extends: a}}}`})
+	var got []string
+	for _, lack := range p.Lacks {
+		name, _, _ := strings.Cut(lack, ":")
+		got = append(got, name)
+	}
+	if want := "../other.yaml ../shared.env lib/gone.yaml"; strings.Join(got, " ") != want {
+		t.Errorf("it lacks %q, want %s", p.Lacks, want)
+	}
+}
+
+func TestTheDirectoryIsTheSameProjectAgain(t *testing.T) {
+	env := func(text string) []File { return []File{{Name: ".env", Content: []byte(text)}} }
+	for want, p := range map[string]Project{
+		"A=1\n":                               {Name: "app", Files: env("A=1\n"), composeFiles: []string{"compose.yaml", "compose.override.yaml"}},
+		"COMPOSE_PROJECT_NAME='third'\nA=1\n": {Name: "third", Files: env("A=1\n")},
+		"COMPOSE_PROJECT_NAME=third\n":        {Name: "third", Files: env("COMPOSE_PROJECT_NAME=third\n")},
+		"COMPOSE_PROFILES='x,y'\nCOMPOSE_FILE='a.yaml:b.yaml'\n": {
+			Name: "app", Files: []File{{Name: "a.yaml"}}, composeFiles: []string{"a.yaml", "b.yaml"}, profiles: []string{"x", "y"},
+		},
+	} {
+		if files := p.FilesFor("/srv/app"); string(files[len(files)-1].Content) != want {
+			t.Errorf(".env is %q, want %q", files[len(files)-1].Content, want)
+		}
+	}
+}
+
 func TestFilesHaveTheirModesAndSecretsComeBack(t *testing.T) {
 	p := projectOf(t, "live", compose.File{Name: "compose.yaml", Text: `{services: {web: {env_file: [{path: ./web.txt}]}},
   secrets: {db_key: {file: ./keys/db}, unused: {file: old}}}`},
