@@ -142,8 +142,11 @@ func (p *Project) has(o metav1.Object) bool {
 	return o.GetLabels()[compose.ProjectLabel] == p.Namespace
 }
 
-// made tells the objects of a plan from those that controllers have made of them, with the same labels.
-func (p *Project) made(o *object) bool { return p.has(o) && len(o.GetOwnerReferences()) == 0 }
+// made tells the objects of a plan from those that controllers or `kubectl expose` have made of them, with the same labels.
+func (p *Project) made(o *object) bool {
+	exposed := func(f metav1.ManagedFieldsEntry) bool { return f.Manager == "kubectl-expose" }
+	return p.has(o) && len(o.GetOwnerReferences()) == 0 && !slices.ContainsFunc(o.GetManagedFields(), exposed)
+}
 
 func (p *Project) dryRun() []string {
 	if p.client.DryRun {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -76,6 +77,21 @@ func TestUpPrunesSecretsThatNoTemplateNames(t *testing.T) {
 	if secrets := u.objects(kindSecret); len(secrets) != 1 {
 		t.Errorf("the Secrets are %v, want one", secrets)
 	}
+}
+
+func TestUpKeepsAServiceThatKubectlHasExposed(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "exposed")
+	const file = `services: {a: {image: a}}`
+	u.must(u.up(file, UpOptions{}))
+	own := &v1.Service{Spec: v1.ServiceSpec{Ports: []v1.ServicePort{{Port: 80}}}}
+	own.Name, own.Labels = "own", u.look().objects.of(kindDeployment)[0].GetLabels()
+	services := admin.CoreV1().Services(u.name)
+	_, err := services.Create(t.Context(), own, metav1.CreateOptions{FieldManager: "kubectl-expose"})
+	u.must(err)
+	u.must(u.up(file, UpOptions{}))
+	_, err = services.Get(t.Context(), own.Name, metav1.GetOptions{})
+	u.must(err)
 }
 
 func TestUpUndoesEditsButNotRestarts(t *testing.T) {
