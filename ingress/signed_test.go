@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// dialled is a connection to one of the machine's addresses.
-type dialled struct {
+// accepted is a connection to one of the machine's addresses.
+type accepted struct {
 	net.Conn
 	last byte
 }
 
-func (d dialled) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, d.last)} }
+func (d accepted) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, d.last)} }
 
 func TestHandshakesSignWithinBounds(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -42,7 +42,7 @@ func TestHandshakesSignWithinBounds(t *testing.T) {
 		}
 		for i := range 250 {
 			host, addr := c.hello(i)
-			cert, err := certs.get(&tls.ClientHelloInfo{ServerName: host, Conn: dialled{last: addr}})
+			cert, err := certs.get(&tls.ClientHelloInfo{ServerName: host, Conn: accepted{last: addr}})
 			must(t, err)
 			if _, known := rules.known(host); known && i < 10 && cert.Leaf.VerifyHostname(host) != nil {
 				t.Errorf("%s: %s is shown a certificate for %v", name, host, cert.Leaf.DNSNames)

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
@@ -24,8 +25,10 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/ingress"
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/internal/objects/podtemplate"
 )
 
 // partRequest is what the flags ask to restore into a running cluster.
@@ -86,16 +89,21 @@ func restorePart(c *cobra.Command, o *restoreOptions, file restore.File, progres
 // readRequested is readPart for a request. It resolves --claim among the claims of the backup, which the cluster may lack.
 func (o *restoreOptions) readRequested(c *cobra.Command, file restore.File, r *restore.Request) (*restore.Contents, error) {
 	var failed error
-	read := map[string]*restore.Contents{}
+	read, services := map[string]*restore.Contents{}, map[string][]string{}
+	each := func(obj runtime.Object) {
+		if template := podtemplate.Of(obj); template != nil && template.Labels[compose.ProjectLabel] != "" {
+			addServices(services, obj.(metav1.Object).GetNamespace(), template.Spec)
+		}
+	}
 	list := func(_ context.Context, namespace string) (all []alias.Claim, _ error) {
 		if read[namespace] == nil && failed == nil {
-			read[namespace], failed = o.readPart(c, file, namespace)
+			read[namespace], failed = o.readPart(c, file, restore.Options{Namespace: namespace, Each: each})
 		}
 		if failed != nil {
 			return nil, failed
 		}
 		for _, claim := range read[namespace].Claims() {
-			all = append(all, alias.Of(claim))
+			all = append(all, withServices(alias.Of(claim), services))
 		}
 		return all, nil
 	}
@@ -114,7 +122,7 @@ func (o *restoreOptions) readRequested(c *cobra.Command, file restore.File, r *r
 }
 
 // readPart reads the backup with the objects of a namespace, with the keys of Secrets of the user and of this peer.
-func (o *restoreOptions) readPart(c *cobra.Command, file restore.File, namespace string) (*restore.Contents, error) {
+func (o *restoreOptions) readPart(c *cobra.Command, file restore.File, part restore.Options) (*restore.Contents, error) {
 	keys, err := restore.ReadSecretsKeys(o.keysFrom)
 	if err != nil {
 		return nil, err
@@ -124,7 +132,8 @@ func (o *restoreOptions) readPart(c *cobra.Command, file restore.File, namespace
 	if err != nil && !errors.Is(err, fs.ErrPermission) { // the backup may have all keys; if not, the plan says so
 		fmt.Fprintf(c.ErrOrStderr(), "This peer's keys are not used: %v\n", err)
 	}
-	return file.Read(c.Context(), restore.Options{Namespace: namespace, SecretsKeys: append(keys, own...), Salvage: o.salvage})
+	part.SecretsKeys, part.Salvage = append(keys, own...), o.salvage
+	return file.Read(c.Context(), part)
 }
 
 // consent tells whether a plan is to be carried out, and asks for that where the flags do not say.

@@ -71,7 +71,7 @@ func (o *saveOptions) run(c *cobra.Command, target string) error {
 		out = c.ErrOrStderr() // what has to be known of the keys is said in any case
 	}
 	progress := &meter{errOut: c.ErrOrStderr()}
-	saved, err := save.Saver{Cluster: client, Out: progress.around(out), Progress: progress.watch}.Save(ctx, request)
+	saved, err := save.Saver{Cluster: client, Out: withAliases(progress.around(out)), Progress: progress.watch}.Save(ctx, request)
 	if progress.end(); err != nil {
 		return err
 	}

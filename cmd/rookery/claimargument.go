@@ -128,6 +128,9 @@ type unknownClaim struct{ error }
 
 // in resolves the first of some spellings that a namespace knows.
 func (r resolver) in(namespace string, refs ...string) (none alias.Match, _ error) {
+	if m, is, err := borrowedPath(r.command.Context(), namespace, refs); is || err != nil {
+		return m, err
+	}
 	all, err := r.list(r.command.Context(), namespace)
 	if err != nil && !alias.IsPath(refs[0]) && !strings.Contains(refs[0], "/") {
 		return alias.Match{Claim: alias.Claim{Namespace: namespace, Name: refs[0]}}, nil
@@ -190,11 +193,14 @@ func liveClaims(ctx context.Context, namespace string) (all []alias.Claim, _ err
 		}
 	}
 	for i := range list.Items {
-		c := alias.Of(&list.Items[i])
-		c.Services = slices.Compact(slices.Sorted(slices.Values(services[c.Key()])))
-		all = append(all, c)
+		all = append(all, withServices(alias.Of(&list.Items[i]), services))
 	}
 	return all, nil
+}
+
+func withServices(c alias.Claim, services map[string][]string) alias.Claim {
+	c.Services = slices.Compact(slices.Sorted(slices.Values(services[c.Key()])))
+	return c
 }
 
 // addServices notes the containers of a project's pod, which have the names of its services, by the claims that they mount.

@@ -12,8 +12,14 @@ import (
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/compose/projectdir"
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
@@ -26,7 +32,7 @@ func (r resolver) path(arg string) (none alias.Match, _ error) {
 	}
 	folders, unasked := folder.Machine(dataDir()).List(r.command.Context())
 	if e, sub, err := folderAt(folders, path, r.flag()); !errors.Is(err, errNoFolder) {
-		return alias.Match{Claim: alias.Claim{Namespace: e.Namespace, Name: e.Claim, Folder: e.Path}, Path: sub}, err
+		return alias.Match{Claim: alias.Claim{Namespace: e.Namespace, Name: e.Claim, Folder: e.Path, File: e.File}, Path: sub}, err
 	}
 	namespace, dir, relative := r.flag(), projectDirectory(), arg
 	if dir != "" {
@@ -55,12 +61,47 @@ func (r resolver) path(arg string) (none alias.Match, _ error) {
 	return none, err
 }
 
+// borrowedPath resolves a path that a project has in another's folder. Only an administrator can have recorded that. The
+// project's own claim for it, if it has one, is from before.
+func borrowedPath(ctx context.Context, namespace string, refs []string) (none alias.Match, is bool, _ error) {
+	api, err := dialAPI()
+	if err != nil || !alias.IsPath(refs[0]) {
+		return none, false, nil // a verb that needs the cluster says so
+	}
+	record, err := api.CoreV1().ConfigMaps(namespace).Get(ctx, projectdir.SiteName, metav1.GetOptions{ResourceVersion: "0"})
+	if apierrors.IsNotFound(err) {
+		return none, false, nil
+	} else if err != nil {
+		return none, false, fmt.Errorf("read which folders project %s has: %w", namespace, err)
+	}
+	m, is := borrowedIn(projectdir.SiteOf(record).Folders, refs)
+	return m, is, nil
+}
+
+func borrowedIn(recorded compose.Folders, refs []string) (none alias.Match, is bool) {
+	for _, ref := range refs {
+		for source, f := range recorded.Sources {
+			if sub, err := filepath.Rel(source, ref); f.Borrowed != "" && err == nil && filepath.IsLocal(sub) {
+				namespace, name := claimref.Split(f.Borrowed, "")
+				inClaim := strings.TrimPrefix(filepath.Join("/", f.Sub, sub), "/")
+				return alias.Match{Claim: alias.Claim{Namespace: namespace, Name: name, Folder: f.Path}, Path: inClaim}, true
+			}
+		}
+	}
+	return none, false
+}
+
 var errNoFolder = errors.New("it is in no live folder of this machine")
 
 // folderAt chooses among the folders of a namespace, or of all, and returns the way from there to an absolute path. One
-// that is attached comes before those of a project's former names.
+// that is attached comes before those of a project's former names, and those that have become parts of it.
 func folderAt(all []folder.Entry, path, namespace string) (none folder.Entry, sub string, _ error) {
-	all = slices.DeleteFunc(slices.Clone(all), func(e folder.Entry) bool { return namespace != "" && e.Namespace != namespace })
+	all = slices.DeleteFunc(slices.Clone(all), func(e folder.Entry) bool {
+		merged := e.State != folder.Attached && slices.ContainsFunc(all, func(outer folder.Entry) bool {
+			return outer.State == folder.Attached && outer.Path != e.Path && folder.Contains(outer.Path, e.Path)
+		})
+		return merged || namespace != "" && e.Namespace != namespace
+	})
 	path = followUpTo(all, path)
 	var found []folder.Entry
 	for _, e := range all {

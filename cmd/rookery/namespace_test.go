@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
@@ -38,6 +39,25 @@ func TestNamespacedArgument(t *testing.T) {
 		if got := namespace + "/" + name; err == nil && got != tt.want || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("-n %q %s: %s, %v; want %s", tt.flag, tt.arg, got, err, tt.want)
 		}
+	}
+}
+
+func TestAMergedFolderMeansTheOuterVolume(t *testing.T) {
+	all := []folder.Entry{
+		{Namespace: "player", Path: "/srv/lib/music", State: folder.Released}, {Namespace: "media", Path: "/srv/lib", State: folder.Attached},
+	}
+	if e, sub, err := folderAt(all, "/srv/lib/music/a", ""); e.Namespace != "media" || sub != "music/a" {
+		t.Errorf("the path is %q in %v: %v", sub, e, err)
+	}
+	if e, _, err := folderAt(all, "/srv/lib/music/a", "player"); !errors.Is(err, errNoFolder) {
+		t.Errorf("the former volume is found: %v, %v", e, err)
+	}
+	recorded := compose.Folders{Sources: map[string]compose.Folder{"../lib/music": {Borrowed: "media/lib", Sub: "music"}, "data": {Top: "data"}}}
+	if m, _ := borrowedIn(recorded, []string{"../lib/music/a"}); m.Key() != "media/lib" || m.Path != "music/a" {
+		t.Errorf("the borrowed path is %+v", m)
+	}
+	if m, is := borrowedIn(recorded, []string{"./data"}); is {
+		t.Errorf("the project's own folder is %+v", m)
 	}
 }
 

@@ -51,6 +51,19 @@ func callPeer(ctx context.Context, method, route string, body, into any) error {
 	return err
 }
 
+// listAllOrOwn gets a list that administrators see whole, and others for one namespace: the given one, or else their
+// context's.
+func listAllOrOwn(c *cobra.Command, route, namespace string, into any) error {
+	err := callPeer(c.Context(), http.MethodGet, route, nil, into)
+	if peerhttp.Status(err) != http.StatusForbidden {
+		return err
+	} else if namespace == "" {
+		namespace = contextNamespace()
+		fmt.Fprintf(c.ErrOrStderr(), "Only administrators see all namespaces. This is %s; -n names another.\n", namespace)
+	}
+	return callPeer(c.Context(), http.MethodGet, inNamespace(namespace, route), nil, into)
+}
+
 func inNamespace(parts ...string) string {
 	for i, part := range parts {
 		parts[i] = url.PathEscape(part)

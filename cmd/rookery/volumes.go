@@ -29,9 +29,9 @@ Data of deleted claims, and data that a volume went on without, is listed below 
   rookery volumes list -n shop -o json
   rookery volumes move shop/data pi3`}
 	output, namespaces := cli.OutputFlag(c).WithJSONFlag(c), cli.NamespaceFilter(c)
-	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
-		all, err := client.Volumes(c.Context())
-		if err != nil {
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		var all []admin.Volume
+		if err := listAllOrOwn(c, "volumes", namespaces.Only(), &all); err != nil {
 			return fmt.Errorf("list volumes: %w", err)
 		}
 		all = slices.DeleteFunc(all, func(v admin.Volume) bool { return !hasClaim(namespaces, v.Claim) })
@@ -41,9 +41,9 @@ Data of deleted claims, and data that a volume went on without, is listed below 
 			} else if err := printVolumes(c.OutOrStdout(), all, servicesOf(c, namespaces, all), time.Now()); err != nil {
 				return err
 			}
-			return printKeptBelow(c, client, namespaces)
+			return printKeptBelow(c, namespaces)
 		})
-	})
+	}
 	cli.AddList(c)
 	c.AddCommand(volumesMoveCommand(), volumesExportCommand(), volumesImportCommand(), volumesMountCommand(),
 		volumesPromoteCommand(), volumesPointsCommand(), volumesKeptCommand(), volumesRestoreCommand(), volumesDiscardCommand(),
@@ -58,9 +58,9 @@ func hasClaim(namespaces *cli.Namespaces, claim string) bool {
 }
 
 // printKeptBelow adds kept data to the list of volumes, if there is any.
-func printKeptBelow(c *cobra.Command, client *admin.Client, namespaces *cli.Namespaces) error {
-	data, err := client.Kept(c.Context())
-	if err != nil {
+func printKeptBelow(c *cobra.Command, namespaces *cli.Namespaces) error {
+	var data admin.KeptData
+	if err := listAllOrOwn(c, "kept", cmp.Or(namespaces.Only(), contextNamespace()), &data); err != nil {
 		fmt.Fprintln(c.ErrOrStderr(), "Kept data cannot be listed:", err) // the peer may be of an earlier version
 		return nil
 	}

@@ -26,8 +26,8 @@ discard ID" deletes it.`,
 		Example: `  rookery volumes kept
   rookery volumes kept -n shop -o yaml`}
 	output, namespaces := cli.OutputFlag(c).WithJSONFlag(c), cli.NamespaceFilter(c)
-	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
-		all, err := listKept(c, client)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		all, err := listKept(c, namespaces.Only())
 		if err != nil {
 			return err
 		}
@@ -39,15 +39,15 @@ discard ID" deletes it.`,
 			}
 			return printKept(c.OutOrStdout(), all)
 		})
-	})
+	}
 	cli.AddList(c)
 	return c
 }
 
 // listKept returns the kept data, and warns of the peers that did not say what they keep.
-func listKept(c *cobra.Command, client *admin.Client) ([]admin.Kept, error) {
-	data, err := client.Kept(c.Context())
-	if err != nil {
+func listKept(c *cobra.Command, namespace string) ([]admin.Kept, error) {
+	var data admin.KeptData
+	if err := listAllOrOwn(c, "kept", namespace, &data); err != nil {
 		return nil, fmt.Errorf("list kept data: %w", err)
 	}
 	for _, peer := range slices.Sorted(maps.Keys(data.Unasked)) {
@@ -95,7 +95,7 @@ func volumesDiscardCommand() *cobra.Command {
 		Example: `  rookery volumes discard 3f9a1c07be`,
 		RunE: withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
 			args[0] = strings.TrimPrefix(args[0], restorepoint.Kept+"/")
-			all, err := listKept(c, client)
+			all, err := listKept(c, "")
 			if err != nil {
 				return err
 			}

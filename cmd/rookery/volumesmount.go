@@ -23,6 +23,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
+	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -49,7 +50,7 @@ File locks hold between the mount and the pods. SQLite in WAL mode does not work
 		var namespace, name string
 		var err error
 		if snapshot {
-			namespace, name, err = namespacedArgument(c, "snapshot", args[0])
+			namespace, name, err = snapshotArgument(c, args[0])
 		} else {
 			namespace, name, err = claimArgument(c, args[0])
 		}
@@ -176,4 +177,16 @@ func runMount(ctx context.Context, job mountwire.Job, out io.Writer) error {
 		return fmt.Errorf("mount %s: %s", job.Source, bytes.TrimSpace(failure.Bytes()))
 	}
 	return err
+}
+
+// snapshotArgument also takes a name as `volumes points` prints it, which is of the working directory's project.
+func snapshotArgument(c *cobra.Command, arg string) (namespace, name string, err error) {
+	if name, listed := strings.CutPrefix(arg, restorepoint.Snapshot+"/"); listed {
+		arg = name
+	}
+	if dir := projectDirectory(); dir != "" && !strings.Contains(arg, "/") && !c.Flag("namespace").Changed {
+		namespace, err = projectNamespace(c.Context(), dir)
+		return namespace, arg, err
+	}
+	return namespacedArgument(c, "snapshot", arg)
 }

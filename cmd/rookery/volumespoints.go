@@ -15,7 +15,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 )
@@ -51,15 +50,11 @@ checkpoints that have another version of it.
 			}
 			namespace, of = subject.Namespace, subject.Name
 		}
-		if namespace != "" {
-			route = inNamespace(namespace, route) + "?of=" + url.QueryEscape(of)
-		}
 		var list restorepoint.List
-		err = callPeer(c.Context(), http.MethodGet, route, nil, &list)
-		if namespace == "" && peerhttp.Status(err) == http.StatusForbidden {
-			if err = callPeer(c.Context(), http.MethodGet, inNamespace(contextNamespace(), route), nil, &list); err != nil {
-				err = fmt.Errorf("%w, or name your namespace with -n", err)
-			}
+		if namespace == "" {
+			err = listAllOrOwn(c, route, "", &list)
+		} else {
+			err = callPeer(c.Context(), http.MethodGet, inNamespace(namespace, route)+"?of="+url.QueryEscape(of), nil, &list)
 		}
 		if err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
@@ -81,9 +82,12 @@ func (f *restoreFlags) restore(what string) (err error) {
 	case keptID.MatchString(id) && (namespace == "" || !isKept && f.as+f.claim != ""):
 		return f.restoreKept(id)
 	case !restorepoint.IsName(what) && !keptID.MatchString(strings.Split(id, ",")[0]):
-		if subject, err = pointSubject(c, what); subject.Path == "" || f.claim != "" {
-			return errors.Join(fmt.Errorf("%q is no restore point, ID of kept data or file in a volume: "+
-				"add --from POINT or --at TIME; `rookery volumes points` lists what there is", what), err)
+		if subject, err = pointSubject(c, what); subject.File {
+			subject.Path = compose.ClaimedFile
+		}
+		if subject.Path == "" || f.claim != "" {
+			return errors.Join(err, fmt.Errorf("%q is no restore point, ID of kept data or file in a volume: "+
+				"add --from POINT or --at TIME; `rookery volumes points` lists what there is", what))
 		}
 	case f.claim != "":
 		subject, err = pointArgument(c, f.claim)
@@ -149,7 +153,7 @@ func (f *restoreFlags) confirm(plan []string, replaces bool, route string, reque
 		out = f.command.ErrOrStderr()
 	}
 	for _, line := range plan {
-		fmt.Fprintln(out, printable.Line(line))
+		fmt.Fprintln(out, aliased(printable.Line(line)))
 	}
 	if f.dryRun {
 		return nil

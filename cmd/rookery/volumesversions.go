@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -33,7 +34,7 @@ func shownFile(file alias.Match) string {
 	if len(claim) == 0 {
 		return printable.Line(alias.Quote(file.Key() + "/" + file.Path))
 	}
-	return printable.Line(askAliases(claim).Name(file.Key()) + alias.Quote("/"+file.Path))
+	return printable.Line(alias.Quote(cmp.Or(askAliases(claim)[file.Key()], file.Key()) + "/" + file.Path))
 }
 
 // fileHistory warns of the restore points that cannot be read.

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 )
 
 // deleteClaims deletes the project's claims that are chosen and that no pod needs, and waits until they are gone.
@@ -43,7 +44,7 @@ func (p *Project) deleteClaims(ctx context.Context, live inventory, staying []*w
 		return err
 	}
 	for _, claim := range claims {
-		p.progress("Volume", claim.Name, "Removed")
+		p.progress("Volume", alias.InProject(claim), "Removed")
 	}
 	if slices.ContainsFunc(claims, func(claim *v1.PersistentVolumeClaim) bool { return claim.Spec.VolumeName != "" }) {
 		p.note("volumes", "their data is kept for a day. To take this back, an administrator finds it with "+

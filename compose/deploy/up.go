@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 )
 
 // UpOptions are the flags of `up`. The zero value brings the whole project up, and returns when it has started.
@@ -170,7 +171,7 @@ func (u *upgrade) announceObject(c *change) {
 	switch kind := c.want.GetKind(); {
 	case c.action == keep:
 	case kind == kindClaim:
-		u.progress("Volume", c.want.GetName(), status)
+		u.progress("Volume", alias.InProject(c.want), status)
 	case kind == kindIngress || u.client.DryRun:
 		u.progress(kind, c.want.GetName(), status)
 	}

@@ -74,7 +74,7 @@ func endpoints(plan *compose.Plan, host string) (all []string) {
 func survival(plan *compose.Plan, peers int, uncopied bool) string {
 	if len(plan.Ineffective) > 0 {
 		return fmt.Sprintf("In project %s, %s will not work without control of Docker: see the warning above.",
-			plan.Project, strings.Join(plan.Ineffective, " and "))
+			plan.Project, strings.Join(plan.Ineffective, ", "))
 	}
 	ties := plan.Ties
 	if peers < 3 {

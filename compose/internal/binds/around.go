@@ -32,7 +32,7 @@ func (d Decision) whyStaysAround(s found, before compose.Folder) (why string, ha
 		return "", false, nil
 	}
 	slices.Sort(projects)
-	because := fmt.Sprintf("it has live folders of %s, and hard links into them fail: %s as one, and restart their services",
+	because := fmt.Sprintf("it contains live folders of %s. %s as one with them, and restart their services",
 		strings.Join(projects, ", "), unasked)
 	switch {
 	case neighbour != "", !d.Agreed && d.Restarts == nil:

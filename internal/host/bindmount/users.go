@@ -18,9 +18,9 @@ import (
 
 // User is a process that has files of a volume.
 type User struct {
-	PID    int
-	Name   string
-	Writes bool // it could change them
+	PID, Parent int
+	Name        string
+	Writes      bool // it could change them
 }
 
 // InUse is the error that processes keep a volume from being taken back.
@@ -28,9 +28,12 @@ type InUse []User
 
 func (all InUse) Error() string { return "it is in use by " + all.Names() }
 
-// Names lists the first few for people.
+// Names lists the first few for people. It leaves out the children of another, which have its files and come and go.
 func (all InUse) Names() string {
 	var names []string
+	all = slices.DeleteFunc(slices.Clone(all), func(u User) bool {
+		return slices.ContainsFunc(all, func(other User) bool { return other.PID == u.Parent })
+	})
 	for _, u := range all[:min(len(all), 5)] {
 		names = append(names, fmt.Sprintf("%s (%d)", u.Name, u.PID))
 	}
@@ -92,10 +95,19 @@ func (a *Anchor) users(revoked bool) (all InUse, _ error) {
 		}
 		if pid, _ := strconv.Atoi(filepath.Base(proc)); (uses || writes) && pid != os.Getpid() {
 			name, _ := os.ReadFile(proc + "/comm")
-			all = append(all, User{pid, printable.Text(string(bytes.TrimSpace(name))), writes})
+			all = append(all, User{pid, parentOf(proc), printable.Text(string(bytes.TrimSpace(name))), writes})
 		}
 	}
 	return all, nil
+}
+
+// parentOf is 0 for a process that has ended.
+func parentOf(proc string) (pid int) {
+	stat, _ := os.ReadFile(proc + "/stat") // PID (NAME) STATE PARENT …
+	if fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]); len(fields) > 1 {
+		pid, _ = strconv.Atoi(string(fields[1]))
+	}
+	return pid
 }
 
 // openFiles are the links to a process's descriptors, and to its mapped files that may be on btrfs.

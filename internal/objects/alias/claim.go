@@ -33,6 +33,7 @@ type Claim struct {
 	// volume. It is empty for other claims.
 	Source   string
 	Folder   string   // the absolute path of its live folder
+	File     bool     // Source is a single file
 	Services []string // that mount it
 }
 
@@ -47,6 +48,7 @@ func Of(claim metav1.Object) Claim {
 			break
 		}
 		c.Source, c.Folder = path.Clean(source), folder.StatusOf(claim).Path
+		c.File = claim.GetLabels()[KindLabel] == File
 		if c.Source != "." && filepath.IsLocal(c.Source) {
 			c.Source = "./" + c.Source
 		}

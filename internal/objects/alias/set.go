@@ -64,6 +64,12 @@ func Name(claim metav1.Object) string {
 	return NewSet([]Claim{c}).Name(c.Key())
 }
 
+// InProject is [Name] without the project, for lines that are about one.
+func InProject(claim metav1.Object) string {
+	c := Of(claim)
+	return strings.TrimPrefix(cmp.Or(NewSet([]Claim{c})[c.Key()], c.Key()), c.Namespace+"/")
+}
+
 // Quote makes a text one word for a shell.
 func Quote(text string) string {
 	special := func(r rune) bool {
