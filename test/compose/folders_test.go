@@ -202,7 +202,7 @@ func TestAMoveWaitsForAnOpenFile(t *testing.T) {
 	r.habits = []habit{
 		{`c up -d; quietly rookery volumes move ./data h1; bound; rookery volumes points ./data | grep -c snapshot/`, "1"},
 		{`before=$(pod); exec 3>>data/first; held rookery volumes move ./data h2
-rookery status 2>&1 | grep -c "bash ($$)" || :; test "$(pod)" = "$before"; bound
+{ rookery status 2>&1 || :; } | grep -o "bash ($$)" | uniq | wc -l; test "$(pod)" = "$before"; bound
 cd data; echo last >&3; exec 3>&-; wait $!; mkdir lost 2>/dev/null || echo refused; cd "$PWD"; cat first`, "1 refused first last"},
 	}
 	r.practise(func(routine) {})

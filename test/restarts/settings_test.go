@@ -16,12 +16,9 @@ func TestASettingRestartsTheDaemon(t *testing.T) {
 		t.Errorf("a wrong value was taken: %s", out)
 	}
 	shared.Sh(t, "rookery settings set node-ports=31000-31000")
-	if out := shared.Sh(t, "rookery create service nodeport set --tcp 80 --dry-run=server --node-port 31000"); !strings.Contains(out, "created") {
-		t.Error(out)
-	}
-	out, err := shared.Try(t, strings.Fields("rookery create service nodeport set --tcp 80 --dry-run=server --node-port 30000")...)
-	if err == nil || !strings.Contains(out, "31000-31000") {
-		t.Errorf("the daemon does not have the setting: %s", out)
+	port := shared.Sh(t, "rookery create service nodeport set --tcp 80 -o jsonpath={.spec.ports[0].nodePort}")
+	if shared.Sh(t, "rookery delete service set"); strings.TrimSpace(port) != "31000" {
+		t.Errorf("the daemon does not have the setting: the node port is %s", port)
 	}
 	shared.Sh(t, "rookery settings unset node-ports")
 	shared.Same(t, "stays", before)

@@ -118,8 +118,8 @@ func (h *home) answers(t *testing.T, when string) {
 	questions := [][2]string{
 		{curl + address + ":8088/cgi-bin/page", "hello\na token\na motto\na page\n"},
 		{curl + "--resolve door.home.arpa:443:" + address + " https://door.home.arpa/", "from a Source\n"},
-		{curl + `-H 'Content-Type: application/json' -d '{"name": "alice", "password": "a long password"}' https://` + address +
-			":6443/session/password", `"token"`},
+		{curl + `-H 'Content-Type: application/json' -d '{"name": "alice", "password": "a long password"}' ` +
+			"--resolve console.home.arpa:6443:" + address + " https://console.home.arpa:6443/session/password", `"token"`},
 		{"rookery --kubeconfig kubeconfig --request-timeout 5s -n shop exec db-0 -- ls /data", "noise"},
 	}
 	if !testing.Short() {
