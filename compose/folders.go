@@ -42,6 +42,6 @@ type Folder struct {
 	File bool   `json:"file,omitempty"`
 	// Stays says why it is not replicated, and what would change that.
 	Stays string `json:"stays,omitempty"`
-	// Overlaps: it stays, and has a live folder or is in one. So the same path on another peer has other files.
+	// Overlaps: it stays, and has projects or a live folder, or is in one. So the same path on another peer has other files.
 	Overlaps bool `json:"overlaps,omitempty"`
 }

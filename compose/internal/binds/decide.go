@@ -115,7 +115,8 @@ func (d Decision) look(s Source) (Facts, error) {
 // decide is zero for a source that is treated as in [compose.CopiedFolders].
 func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, _ error) {
 	before, stays := d.Site.Folders.Sources[s.Key], compose.Folder{Path: s.is.Path, File: s.is.File}
-	stays.Overlaps = s.is.Path != "/" && slices.ContainsFunc(d.Entries, func(e folder.Entry) bool { return folder.Overlap(e.Path, s.is.Path) })
+	overlaps := func(e folder.Entry) bool { return folder.Overlap(e.Path, s.is.Path) }
+	stays.Overlaps = s.is.Path != "/" && (s.is.HasProjects || slices.ContainsFunc(d.Entries, overlaps))
 	borrowed, can := d.borrow(s, before)
 	if f, has := d.inClaim(s); has && before.Borrowed == "" { // else that claim is from before
 		if why := d.neighbour(s.is); f.Path == "" && (before.Top != "" || d.Agreed) && why != "" {
