@@ -81,7 +81,12 @@ func (f File) ReadState(ctx context.Context, o Options) (*backup.Backup, error) 
 // was to have. With an error there may still be Contents: what is whole in the file, which a salvage would restore.
 // secretsKeys are tried beside those in the backup.
 func (f File) Verify(ctx context.Context, secretsKeys []keyring.Key) (*Contents, error) {
-	contents, damage := f.Read(ctx, Options{SecretsKeys: secretsKeys})
+	return f.VerifyWith(ctx, Options{SecretsKeys: secretsKeys})
+}
+
+// VerifyWith is [File.Verify] with options. Of a damaged file, Each may get an object twice.
+func (f File) VerifyWith(ctx context.Context, o Options) (*Contents, error) {
+	contents, damage := f.Read(ctx, o)
 	if damage == nil {
 		if err := f.verifyRestic(ctx, contents); err != nil {
 			return nil, err
@@ -91,7 +96,8 @@ func (f File) Verify(ctx context.Context, secretsKeys []keyring.Key) (*Contents,
 	if !errors.Is(damage, backup.ErrDamaged) {
 		return nil, damage
 	}
-	contents, err := f.Read(ctx, Options{SecretsKeys: secretsKeys, Salvage: true})
+	o.Salvage = true
+	contents, err := f.Read(ctx, o)
 	if err == nil {
 		err = f.verifyRestic(ctx, contents)
 	}

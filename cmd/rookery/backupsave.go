@@ -78,7 +78,7 @@ func (o *saveOptions) run(c *cobra.Command, target string) error {
 	fmt.Fprintf(out, "The cluster is saved in %s, as %s.\n", target, saved.Name)
 	describeSaved(saved.Backup, request.Key, out)
 	describeReadBack(saved, request.Key, out)
-	describeDoubts(saved.Backup, "Save again when that is over, and keep the backup before this one.", out)
+	describeDoubts(saved.Backup, "Save again when that is over, and keep the backup before this one.", withAliases(out))
 	report := reportOn(saved.Backup)
 	if saved.Contents != nil {
 		report = reportOnProof(saved.Contents, saved.Lacking())

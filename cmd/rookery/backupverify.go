@@ -12,6 +12,8 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/compose/projectdir"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // stateUnchecked is said of a backup with [backup.Backup.StateUnchecked].
@@ -44,7 +46,8 @@ restic repository are read by this machine's restic.`,
 			return err
 		}
 		repository.keyFile, file.Restic = keyFile, repository.verify
-		contents, flaw := file.Verify(c.Context(), keys)
+		objects := projectdir.Objects{}
+		contents, flaw := file.VerifyWith(c.Context(), restore.Options{SecretsKeys: keys, Each: objects.Add})
 		if contents == nil {
 			return flaw
 		}
@@ -52,8 +55,14 @@ restic repository are read by this machine's restic.`,
 			if describeOpened(contents.Backup, c.OutOrStdout()); keyFile != "" && contents.OpenedWith == "" {
 				fmt.Fprintln(c.OutOrStdout(), "Not verified: the key of --key-file. The backup is not encrypted.")
 			}
-			describeProof(contents, c.OutOrStdout())
-			describeDoubts(contents.Backup, preferAnother, c.OutOrStdout())
+			out := &aliasWriter{to: c.OutOrStdout(), aliases: objects.Aliases()}
+			describeProof(contents, out)
+			for _, project := range objects.Projects() {
+				for _, lack := range project.Lacks {
+					fmt.Fprintln(out, printable.Line("Project "+project.Name+" would run, but its directory lacks "+lack+"."))
+				}
+			}
+			describeDoubts(contents.Backup, preferAnother, out)
 			return nil
 		})
 		return errors.Join(withSalvageHint(flaw), err)

@@ -43,6 +43,8 @@ func claimArgument(c *cobra.Command, arg string) (namespace, name string, err er
 func (r resolver) whole(arg string) (namespace, name string, err error) {
 	m, err := r.resolve(arg)
 	switch {
+	case err == nil && r.flag() != "" && m.Namespace != r.flag():
+		err = fmt.Errorf("%s is in %s, which belongs to another project: leave out -n", cli.Printable(arg), m.Key())
 	case err != nil || m.Path == "":
 	case isPath(arg) || m.Folder != "" || alias.IsPath(m.Source):
 		fmt.Fprintf(r.command.ErrOrStderr(), "%s is a part of %s: this is about all of that.\n", cli.Printable(arg), aliased(m.Key()))

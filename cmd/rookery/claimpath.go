@@ -81,6 +81,9 @@ func borrowedPath(ctx context.Context, namespace string, refs []string) (none al
 func borrowedIn(recorded compose.Folders, refs []string) (none alias.Match, is bool) {
 	for _, ref := range refs {
 		for source, f := range recorded.Sources {
+			if filepath.IsAbs(ref) {
+				source = filepath.Join(f.Path, f.Sub)
+			}
 			if sub, err := filepath.Rel(source, ref); f.Borrowed != "" && err == nil && filepath.IsLocal(sub) {
 				namespace, name := claimref.Split(f.Borrowed, "")
 				inClaim := strings.TrimPrefix(filepath.Join("/", f.Sub, sub), "/")

@@ -52,9 +52,11 @@ func TestAMergedFolderMeansTheOuterVolume(t *testing.T) {
 	if e, _, err := folderAt(all, "/srv/lib/music/a", "player"); !errors.Is(err, errNoFolder) {
 		t.Errorf("the former volume is found: %v, %v", e, err)
 	}
-	recorded := compose.Folders{Sources: map[string]compose.Folder{"../lib/music": {Borrowed: "media/lib", Sub: "music"}, "data": {Top: "data"}}}
-	if m, _ := borrowedIn(recorded, []string{"../lib/music/a"}); m.Key() != "media/lib" || m.Path != "music/a" {
-		t.Errorf("the borrowed path is %+v", m)
+	recorded := compose.Folders{Sources: map[string]compose.Folder{"../lib/music": {Borrowed: "media/lib", Path: "/srv/lib", Sub: "music"}, "data": {Top: "data"}}}
+	for _, ref := range []string{"../lib/music/a", "/srv/lib/music/a"} {
+		if m, _ := borrowedIn(recorded, []string{ref}); m.Key() != "media/lib" || m.Path != "music/a" {
+			t.Errorf("%s is %+v", ref, m)
+		}
 	}
 	if m, is := borrowedIn(recorded, []string{"./data"}); is {
 		t.Errorf("the project's own folder is %+v", m)

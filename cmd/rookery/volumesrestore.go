@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -84,6 +86,9 @@ func (f *restoreFlags) restore(what string) (err error) {
 	case !restorepoint.IsName(what) && !keptID.MatchString(strings.Split(id, ",")[0]):
 		if subject, err = pointSubject(c, what); subject.File {
 			subject.Path = compose.ClaimedFile
+			if _, err := os.Lstat(what); isPath(what) && errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("%s is missing here, but its service still has it: `rookery compose up -d` on its peer puts it back", what)
+			}
 		}
 		if subject.Path == "" || f.claim != "" {
 			return errors.Join(err, fmt.Errorf("%q is no restore point, ID of kept data or file in a volume: "+
@@ -103,6 +108,9 @@ func (f *restoreFlags) restore(what string) (err error) {
 	}
 	if request.Of = subject.Name; subject.Path != "" {
 		return f.restoreFile(subject, request)
+	}
+	if request.Of == "" && request.Point == "" {
+		warnOfBorrowed(c, subject.Namespace)
 	}
 	return f.restorePoint(subject.Namespace, request)
 }

@@ -62,7 +62,7 @@ func TestSiteOnNewMachines(t *testing.T) {
 	crashWhileFilling(t, h.Lab, restore(backups[0]))
 	said := h.Must(t, "h1", restore(backups[0])...)
 	t.Log(said)
-	has(t, said, dir+"/wiki/compose.yaml", dir+"/wiki/data  (a live folder)", "alice")
+	has(t, said, dir+"/wiki/compose.yaml", dir+"/wiki/data (a live folder)", "alice")
 	h.answers(t, "on one new machine")
 	h.hasProject(t)
 	has(t, h.Must(t, "h1", restore(backups[0])...), "nothing was changed")
@@ -178,7 +178,7 @@ func (h *home) lose(t *testing.T, host string) {
 // hasProject checks that the directory of wiki is what it was, but for its build context.
 func (h *home) hasProject(t *testing.T) {
 	has(t, h.sh(t, "h1", "cd wiki; cat .env motto.txt data/page; stat -c %a token.txt; echo live >data/new; "+
-		"rookery compose exec -T web cat /data/new"), "GREETING=hello\na motto\na page\n600\nlive\n")
+		"rookery compose exec -T web cat /data/new"), "GREETING=hello a motto a page 600 live")
 	const generation = "rookery -n wiki get deployments -o 'jsonpath={.items[*].metadata.generation}'"
 	before := h.sh(t, "h1", generation)
 	up := h.sh(t, "h1", "cd wiki; rookery compose up -d --wait 2>&1; ls -A")
