@@ -54,7 +54,7 @@ var rooms = map[string][]string{
 	"configs":    {},                                               // the sample is a user's program
 	"machines":   {"configs", "runtime"},                           // other machines, over SSH
 	"peer":       {"drain", "prefetch", "alert", "machines", "checkpoint", "raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance", "compose", "delivery"},
-	"cmd":        {"drain", "alert", "checkpoint", "compose", "delivery", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
+	"cmd":        {"raftstore", "drain", "alert", "checkpoint", "compose", "delivery", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
 	"test":       {"runtime", "volume", "node", "delivery"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }
 

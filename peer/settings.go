@@ -25,12 +25,13 @@ func newSettings(p *Peer) *sitesettings.Keeper {
 		Self: p.id.Name(), Version: p.cfg.Version, DataDir: p.cfg.DataDir, Daemon: *p.cfg.Settings, Store: settingsStore(p),
 		Peers: p.roster.Info, Records: p.registry.Peers, Leader: p.store.Leader, Do: p.remote.Do,
 		Serving: func() bool { return len(p.cfg.SiteAddress) == 0 || p.site.Rank() != sitewire.Unready },
-		Admit:   p.admitSettings, Log: p.log.With("component", "settings"),
+		Admit:   func(ctx context.Context, was, next siteconfig.Values) error { return admitSettings(ctx, p, was, next) },
+		Log:     p.log.With("component", "settings"),
 	})
 }
 
 // admitSettings refuses, in the user's words, a change that would take what a Service or another machine has.
-func (p *Peer) admitSettings(ctx context.Context, was, next siteconfig.Values) error {
+func admitSettings(ctx context.Context, p *Peer, was, next siteconfig.Values) error {
 	services, err := p.api.Informers().Core().V1().Services().Lister().List(labels.Everything())
 	if err != nil {
 		return fmt.Errorf("list services: %w", err)

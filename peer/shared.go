@@ -59,7 +59,7 @@ func (p *Peer) composeAPI() (err error) {
 	}
 	p.imageUpdates = newImageUpdates(p)
 	p.api, err = apiserver.New(apiserver.Config{
-		Store: p.store, Secrets: p.keys, Site: cfg.withPorts(p.heldBySite()), Alive: p.live.Alive,
+		Store: p.store, Secrets: p.keys, Site: cfg.withPorts(heldBySite(p)), Alive: p.live.Alive,
 		ClientCAs: id.Pool, Revoked: p.remote.Revoked, TokenKeys: id.ServiceAccountKeys, OIDC: cfg.OIDC, Audit: cfg.Audit,
 		Passkey:      cfg.Passkey,
 		ServiceCIDRs: serviceCIDRs, NodePorts: cfg.Ports.Node, APIPort: int(cfg.Ports.API),

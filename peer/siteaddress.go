@@ -70,7 +70,7 @@ func (p *Peer) siteConsoles() (all []netip.AddrPort) {
 }
 
 // heldBySite tells admission the addresses of the cluster itself. The site's are guarded as a peer's are.
-func (p *Peer) heldBySite() admission.Site {
+func heldBySite(p *Peer) admission.Site {
 	held := p.roster.Site(p.cfg.DNS.LAN.Zone)
 	ofPeers := held.Peers
 	held.Peers = func() ([]netip.AddrPort, error) {
