@@ -17,7 +17,7 @@ import (
 )
 
 // siteAnnotation marks a flag whose value the cluster can store for all peers. Its text is [siteconfig.Definition.SetBy].
-const siteAnnotation = "rookery.io/site"
+const siteAnnotation = "site"
 
 // maxSetting bounds a value, in bytes. A bundle of all public CAs has about 200 kB.
 const maxSetting = 256 << 10

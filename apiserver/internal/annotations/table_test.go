@@ -25,7 +25,7 @@ func otherNames() []string {
 		"rookery.io/session", "rookery.io/session-latest", "rookery.io/signed-in",
 		"rookery.io/session-id", "rookery.io/session-expires",
 		"rookery.io/depends-on", "rookery.io/lost", "compose.rookery.io/stopped", "compose.rookery.io/files",
-		"rookery.io/checkpoint", "rookery.io/restoring", "rookery.io/site", "rookery.io/peers", "delivery.rookery.io/sources",
+		"rookery.io/checkpoint", "rookery.io/restoring", "rookery.io/peers", "delivery.rookery.io/sources",
 	}
 }
 
