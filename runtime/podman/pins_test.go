@@ -186,7 +186,7 @@ func testLeftovers(t pinTest) {
 		for _, line := range strings.Fields(t.read(fmt.Sprintf("/proc/%d/cgroup", pid))) {
 			groups, err := t.r.cgroups()
 			t.must(err)
-			if (groups.v2 && strings.HasPrefix(line, "0::") || strings.Contains(line, ":pids:")) && !strings.Contains(line, s.ID) {
+			if (groups.v2 && strings.HasPrefix(line, "0::") || !groups.v2 && strings.Contains(line, ":pids:")) && !strings.Contains(line, s.ID) {
 				t.Errorf("process %d is not in the pod's control group: %s", pid, line)
 			}
 		}

@@ -144,10 +144,10 @@ func (f *fixture) sandbox(name string) runtime.Sandbox {
 	return s
 }
 
-// withInfra is a sandbox that needs an infra container, for its user namespace.
+// withInfra is a sandbox that needs an infra container, for its SELinux label.
 func (f *fixture) withInfra(name string) runtime.Sandbox {
 	f.t.Helper()
-	s, err := f.rt.RunSandbox(f.ctx, runtime.SandboxSpec{Name: f.name(name), IDs: runtime.IDRange{First: 1 << 20, Size: 65536}})
+	s, err := f.rt.RunSandbox(f.ctx, runtime.SandboxSpec{Name: f.name(name), SELinux: []string{"level:s0:c1,c2"}})
 	f.must("run", err)
 	return s
 }
