@@ -230,7 +230,8 @@ interrupted() { before=$(pod); exec 3<data/first; held "$@"; kill $!; wait $! ||
 point() { rookery volumes points ./data | grep -o 'snapshot/[^ ]*' | sort | sed -n 1p; }`
 	const drain = "rookery drain h1 --ignore-daemonsets --delete-emptydir-data --force"
 	r.habits = []habit{
-		{`c up -d; quietly rookery volumes move ./data h1; bound; mkdir pool; quietly rookery pools add waits h1 "$PWD/pool"`, ""},
+		{`c up -d; quietly rookery volumes move ./data h1; bound
+mkdir pool; truncate -s 8G disk; mkfs.ext4 -q disk; mount -o loop disk pool; quietly rookery pools add waits h1 "$PWD/pool"`, ""},
 		{`interrupted rookery volumes move ./data h2`, "interrupted first"},
 		{`interrupted rookery volumes move ./data --pool waits`, "interrupted first"},
 		{`interrupted rookery volumes restore ./data --from $(point) --yes`, "interrupted first"},
@@ -238,7 +239,7 @@ point() { rookery volumes points ./data | grep -o 'snapshot/[^ ]*' | sort | sed 
 		{`rm data/first; exec 3>data/new; held rookery volumes restore ./data --from $(point) --yes
 exec 3>&-; wait $!; bound; cat data/first; test ! -e data/new`, "first"},
 		{`exec 3>>data/first; held rookery volumes move ./data --pool waits; echo last >&3; exec 3>&-; wait $!; bound
-cat data/first; quietly rookery pools remove waits h1 --yes`, "first last"},
+cat data/first; quietly rookery pools remove waits h1 --yes; umount -l pool`, "first last"},
 	}
 	r.practise(func(r routine) { r.settle(false) })
 }

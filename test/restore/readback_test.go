@@ -51,7 +51,7 @@ func TestDamageIsFound(t *testing.T) {
 	})
 	prints(t, l, "rookery backup list", 1, "DAMAGED")
 	prints(t, l, "rookery backup list "+disk, 1, "DAMAGED")
-	prints(t, l, "rookery status", 1, "is damaged")
+	prints(t, l, "rookery status", 1, "Problem +the backup .* is damaged")
 
 	labtest.Run(t, l, "h1", "rm "+files[0])
 	labtest.Run(t, l, "h1", "rookery backup schedule --now")
