@@ -69,7 +69,7 @@ func (b *bench) comparePods(ctx context.Context) ([]figure, error) {
 	b.say(fmt.Sprintf("seconds: direct %.2f, Ready %.2f", direct, ours))
 	return []figure{
 		{name: "pods/30-ready", value: median(ours), unit: "s", yardstick: fmt.Sprintf("%.2f direct", median(direct))},
-		{name: "pods/30-ready-ratio", value: median(ours) / median(direct), unit: "x", yardstick: "Swarm 1.7", budget: 1.1},
+		{name: "pods/30-ready-ratio", value: median(ours) / median(direct), unit: "x", yardstick: "Swarm 1.7", budget: 0.9},
 	}, nil
 }
 
