@@ -58,9 +58,14 @@ func (r *Runtime) Image(ctx context.Context, ref string) (runtime.Image, error) 
 
 // Images implements runtime.Runtime.
 func (r *Runtime) Images(ctx context.Context) ([]runtime.Image, error) {
-	list, err := look(ctx, r.engine, func(ctx context.Context) ([]*entities.ImageSummary, error) {
-		return images.List(ctx, nil)
-	})
+	const tries = 3 // Podman fails the whole list if an image is removed meanwhile
+	var list []*entities.ImageSummary
+	err := runtime.ErrNotFound
+	for i := 0; i < tries && errors.Is(err, runtime.ErrNotFound); i++ {
+		list, err = look(ctx, r.engine, func(ctx context.Context) ([]*entities.ImageSummary, error) {
+			return images.List(ctx, nil)
+		})
+	}
 	if err != nil {
 		return nil, fmt.Errorf("list images: %w", err)
 	}
