@@ -21,7 +21,7 @@ STAMP      := -s -w -X main.version=$(VERSION) -X helm.sh/helm/v4/internal/versi
 BENCH      ?= .
 PREFIX     ?= /usr/local
 # Where goroutines meet, tests run with the race detector; what else there is runs without. The longest come first.
-RACE       := ./node/... ./raftstore/... ./alert ./apiserver/internal/fanout ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./internal/copies/mounts ./peer/monitor ./runtime/...
+RACE       := ./node/... ./raftstore/... ./alert ./apiserver/internal/direct ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./internal/copies/mounts ./peer/monitor ./runtime/...
 # The two that take longest come first.
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry
 # Each has a lab of its own, so they run beside each other.

@@ -99,6 +99,7 @@ func (s *Server) withLifetime(h http.Handler) http.Handler {
 			defer context.AfterFunc(s.life, cancel)()
 			r = r.WithContext(ctx)
 		} else {
+			growStack()
 			s.hurry(w)
 		}
 		h.ServeHTTP(w, r)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/authentication/authenticator"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 	"k8s.io/apiserver/pkg/registry/generic"
@@ -20,6 +21,16 @@ import (
 type group struct {
 	name     string
 	versions []version // preferred first
+}
+
+// each visits its resources and subresources, in all versions.
+func (g group) each(visit func(schema.GroupVersionResource, rest.Storage) error) (err error) {
+	for _, v := range g.versions {
+		for name, storage := range v.resources {
+			err = errors.Join(err, visit(schema.GroupVersionResource{Group: g.name, Version: v.name, Resource: name}, storage))
+		}
+	}
+	return err
 }
 
 type version struct {

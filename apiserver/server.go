@@ -27,7 +27,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/allocation"
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/customresources"
-	"github.com/rundigitalplatform/rookery/apiserver/internal/fanout"
+	"github.com/rundigitalplatform/rookery/apiserver/internal/direct"
 	"github.com/rundigitalplatform/rookery/apiserver/internal/links"
 	"github.com/rundigitalplatform/rookery/apiserver/internal/revocation"
 	"github.com/rundigitalplatform/rookery/apiserver/signin"
@@ -100,14 +100,15 @@ func New(cfg Config) (*Server, error) {
 		return nil, fmt.Errorf("build the api's own client: %w", err)
 	}
 	s.client = client
-	s.factory = &fanout.Factory{SharedInformerFactory: informers.NewSharedInformerFactory(client, 0)}
-	if err := s.build(); err != nil {
+	registries := &direct.Registries{Scheme: legacyscheme.Scheme}
+	s.factory = &direct.Factory{SharedInformerFactory: informers.NewSharedInformerFactory(client, 0), Source: registries}
+	if err := s.build(registries); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *Server) build() error {
+func (s *Server) build(registries *direct.Registries) error {
 	bound := &boundObjects{}
 	if s.cfg.OIDC != nil {
 		s.idTokens = authentication.NewIDTokens(s.life, *s.cfg.OIDC)
@@ -157,6 +158,11 @@ func (s *Server) build() error {
 	groups = append(groups, b.certificates(), b.flowControl(), b.storageMigration(), b.dynamicResources())
 	if b.err != nil {
 		return fmt.Errorf("build registries: %w", b.err)
+	}
+	for _, g := range groups {
+		if err := g.each(registries.Add); err != nil {
+			return err
+		}
 	}
 	usage, scheme, err := s.metricsGroup()
 	if err != nil {

@@ -70,6 +70,7 @@ func (p *Peer) leadAPI(ctx context.Context, grants *fence.Grants) error {
 	g.start("controllers", p.authorities.Restarting(controllers, p.api.RenewFrontProxy)) // they publish the CA
 	g.start("scheduler", func(ctx context.Context) error { return scheduler.Run(ctx, scheduling) })
 	g.start("service addresses", func(ctx context.Context) error { p.api.NewRepair().Run(ctx); return nil })
+	g.start("events", p.api.LimitEvents)
 	g.start("definitions", p.api.RunDefinitions)
 	g.start("ingress", inTerm(p.api, ingressStatus(ingresses, p.live)))
 	g.start("certificates", orderCertificates(p.api, ingresses, p.certs.Leftover))

@@ -75,8 +75,16 @@ func (s *Storage) peek(kv *raftstore.KV) runtime.Object {
 	return d.of(s)
 }
 
-// shared returns the object of kv, which the caller must not change in any way.
+type privateKey struct{}
+
+// Private marks the lists and watches of a caller that keeps the objects. It gets its own, and the storage keeps none for it.
+func Private(ctx context.Context) context.Context { return context.WithValue(ctx, privateKey{}, true) }
+
+// shared returns the object of kv, which the caller must not change in any way, unless it is [Private].
 func (s *Storage) shared(ctx context.Context, kv *raftstore.KV) (runtime.Object, error) {
+	if ctx.Value(privateKey{}) != nil {
+		return s.decodeKV(ctx, kv)
+	}
 	d := s.memo(kv, newMemo)
 	if d == nil {
 		return s.decodeKV(ctx, kv)

@@ -22,7 +22,7 @@
 // hand out copies of the top level struct that share what its maps, slices and
 // pointers lead to, exactly as Kubernetes' watch cache does: readers may
 // assign fields but never write through a reference. Get, GuaranteedUpdate and
-// Delete give each caller an object of its own.
+// Delete give each caller an object of its own, and so does all that is [Private].
 package kubestore
 
 import (

@@ -22,6 +22,8 @@ const (
 	// bookmarkBeforeEnd is how long before the end of a watch its client gets
 	// a last bookmark to resume from, as from kube-apiserver.
 	bookmarkBeforeEnd = 2 * time.Second
+	// unbrokenBookmarks is their interval in an [Unbroken] watch that has no end.
+	unbrokenBookmarks = 10 * time.Minute
 	// snapshotTries bounds how often a list for a watch is repeated because the
 	// history moved on past it before the watch began. Once is rare already.
 	snapshotTries = 5
@@ -259,6 +261,9 @@ func (w *watcher) nextBookmark() time.Time {
 	now := time.Now()
 	next := now.Add(w.s.bookmarks)
 	unbroken := w.ctx.Value(unbrokenKey{}) != nil
+	if unbroken {
+		next = now.Add(unbrokenBookmarks)
+	}
 	if end, ok := w.ctx.Deadline(); ok {
 		if last := end.Add(-bookmarkBeforeEnd); last.After(now) && (unbroken || last.Before(next)) {
 			next = last

@@ -21,7 +21,7 @@ import (
 
 // A leader that is stopped early in its term, amid writes and a rollout, ends by itself and waits for no timeout.
 func TestBusyLeaderStops(t *testing.T) {
-	labtest.Soak(t) // the tests of shutdown in apiserver, fanout and scheduler
+	labtest.Soak(t) // the tests of shutdown in apiserver, direct and scheduler
 	shared.Begin(t)
 	shared.Scale(t, "h1", 3)
 	fate := rand.New(rand.NewPCG(1, 0))

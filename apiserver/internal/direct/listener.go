@@ -1,4 +1,4 @@
-package fanout
+package direct
 
 import (
 	"sync"
@@ -14,7 +14,7 @@ type event func(cache.ResourceEventHandler)
 // so a handler that blocks holds up no other.
 type listener struct {
 	handler         cache.ResourceEventHandler
-	upstream        cache.DoneChecker // done when the initial list has been pushed
+	name            string // of its informer
 	synced, removed chan struct{}
 
 	mu      sync.Mutex
@@ -22,28 +22,22 @@ type listener struct {
 	running bool
 }
 
-func newListener(h cache.ResourceEventHandler, upstream cache.DoneChecker) *listener {
-	return &listener{handler: h, upstream: upstream, synced: make(chan struct{}), removed: make(chan struct{})}
+func newListener(h cache.ResourceEventHandler, name string) *listener {
+	return &listener{handler: h, name: name, synced: make(chan struct{}), removed: make(chan struct{})}
 }
 
 func (l *listener) HasSynced() bool                     { return cache.IsDone(l) }
 func (l *listener) HasSyncedChecker() cache.DoneChecker { return l }
-func (l *listener) Name() string                        { return l.upstream.Name() }
+func (l *listener) Name() string                        { return l.name }
 func (l *listener) Done() <-chan struct{}               { return l.synced }
 
-// awaitSync has l count as synced once its handler is through the initial list.
-func (l *listener) awaitSync() {
-	select {
-	case <-l.upstream.Done():
-		l.push(func(cache.ResourceEventHandler) { close(l.synced) })
-	case <-l.removed:
-	}
-}
+// endInitialList has l count as synced once its handler is through what was pushed so far.
+func (l *listener) endInitialList() { l.push(func(cache.ResourceEventHandler) { close(l.synced) }) }
 
-func (l *listener) push(e event) {
+func (l *listener) push(events ...event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pending = append(l.pending, e); !l.running {
+	if l.pending = append(l.pending, events...); !l.running {
 		l.running = true
 		go l.run()
 	}

@@ -1,18 +1,25 @@
-package fanout
+package direct
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"runtime"
+	goruntime "runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/cache"
 )
 
@@ -30,7 +37,13 @@ func valueOf(obj any) string { return obj.(*corev1.ConfigMap).Data["value"] }
 
 func (m *mirror) OnAdd(obj any, _ bool) { m.change(obj, "", valueOf(obj)) }
 func (m *mirror) OnUpdate(old, obj any) { m.change(obj, valueOf(old), valueOf(obj)) }
-func (m *mirror) OnDelete(obj any)      { m.change(obj, valueOf(obj), "") }
+
+func (m *mirror) OnDelete(obj any) {
+	if missed, ok := obj.(cache.DeletedFinalStateUnknown); ok {
+		obj = missed.Obj
+	}
+	m.change(obj, valueOf(obj), "")
+}
 
 func (m *mirror) change(obj any, from, to string) {
 	<-m.open
@@ -51,12 +64,41 @@ type world struct {
 	factory  informers.SharedInformerFactory
 	informer cache.SharedIndexInformer
 	values   map[string]string
+	watch    watch.Interface // the newest
+}
+
+func (w *world) Example(schema.GroupVersionResource) (runtime.Object, bool) {
+	return &corev1.ConfigMap{}, true
+}
+func (w *world) Feed(runtime.Object) (Feed, error)                  { return w, nil }
+func (w *world) Convert(obj runtime.Object) (runtime.Object, error) { return obj, nil }
+func (w *world) IsWatchListSemanticsUnSupported() bool              { return true }
+
+func (w *world) List(o metav1.ListOptions) (runtime.Object, error) {
+	return w.api.CoreV1().ConfigMaps("").List(w.Context(), o)
+}
+
+func (w *world) Watch(o metav1.ListOptions) (watch.Interface, error) {
+	return w.api.CoreV1().ConfigMaps("").Watch(w.Context(), o)
+}
+
+// miss makes changes while the watch has fallen out of the history.
+func (w *world) miss(change func()) {
+	synctest.Wait()
+	w.watch.(*watch.RaceFreeFakeWatcher).Error(&apierrors.NewResourceExpired("too old").ErrStatus)
+	synctest.Wait()
+	change()
+	time.Sleep(2 * time.Minute) // the reflector's backoff
 }
 
 func newWorld(t *testing.T, wrapped bool) *world {
 	w := &world{T: t, api: fake.NewSimpleClientset(), values: map[string]string{}}
+	w.api.PrependWatchReactor("*", func(a clienttesting.Action) (_ bool, _ watch.Interface, err error) {
+		w.watch, err = w.api.Tracker().Watch(a.GetResource(), "")
+		return true, w.watch, err
+	})
 	if w.factory = informers.NewSharedInformerFactory(w.api, 0); wrapped {
-		w.factory = &Factory{SharedInformerFactory: w.factory}
+		w.factory = &Factory{SharedInformerFactory: w.factory, Source: w}
 	}
 	generic, err := w.factory.ForResource(corev1.SchemeGroupVersion.WithResource("configmaps"))
 	w.must(err)
@@ -141,6 +183,8 @@ func (w *world) walk(random *rand.Rand) {
 		switch name, verb := fmt.Sprint("o", random.IntN(5)), random.IntN(10); {
 		case step%50 == 0:
 			w.current(all...)
+		case step%37 == 0:
+			w.miss(func() { w.set(name, ""); w.set(fmt.Sprint("o", random.IntN(5)), fmt.Sprint(step)) })
 		case verb < 2:
 			all = append(all, w.add(false))
 		case verb == 2 && len(all) > 0:
@@ -170,7 +214,7 @@ func TestIdleHandlersHaveNoGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, true)
 		w.start()
-		before := runtime.NumGoroutine()
+		before := goruntime.NumGoroutine()
 		for range 100 {
 			w.informer = w.factory.InformerFor(&corev1.ConfigMap{}, nil)
 			w.current(w.add(false))
@@ -179,8 +223,24 @@ func TestIdleHandlersHaveNoGoroutine(t *testing.T) {
 			w.informer = generic.Informer()
 			w.current(w.add(false))
 		}
-		if more := runtime.NumGoroutine() - before; more > 10 {
+		if more := goruntime.NumGoroutine() - before; more > 10 {
 			t.Errorf("%d more goroutines", more)
 		}
+	})
+}
+
+func TestAStoppedInformerRefusesAHandler(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, true)
+		first := w.add(false)
+		ctx, stop := context.WithCancel(t.Context())
+		w.factory.StartWithContext(ctx)
+		w.current(first)
+		stop()
+		w.factory.Shutdown()
+		if _, err := w.informer.AddEventHandler(first); err == nil {
+			t.Error("a handler was added that will hear of no change")
+		}
+		w.must(w.informer.RemoveEventHandler(first.handle))
 	})
 }
