@@ -6,6 +6,7 @@ set -e
 busybox mkdir -p /applets /dev /proc /sys /tmp
 busybox mount -t proc proc /proc
 busybox --install -s /applets
+[ -e /bin/sh ] || ln -s /usr/bin/busybox /bin/sh # for a pool's standby
 mount -t devtmpfs dev /dev
 mount -t sysfs sys /sys
 for module in /modules/*; do insmod "$module"; done

@@ -11,7 +11,7 @@
 //
 // A volume that is full fails its own writers with EDQUOT, "disk quota exceeded", and nobody else.
 // Files can still be deleted. The sum of all sizes may be more than there is: a pool that is full fails
-// all writers with ENOSPC. Shortly before that, volumes without a size are [Store.Rationed].
+// all writers with ENOSPC. Shortly before that, volumes are [Store.Rationed].
 //
 // Snapshots and what is being received have no limit.
 //

@@ -129,7 +129,11 @@ func TestFullDiskFailsNoAcceptedWrite(t *testing.T) {
 			if err := fillUp(cfg.Dir); !errors.Is(err, unix.ENOSPC) {
 				t.Fatal(err)
 			}
-			soon(t, "the pool shows only what it has", func() bool { return df(t, path) < 2*gib })
+			soon(t, "the pool shows only what it has", func() bool { // it follows a disk that fills slowly in steps
+				var image unix.Stat_t
+				check(t, unix.Stat(filepath.Join(cfg.Dir, "pool.img"), &image))
+				return image.Size <= image.Blocks*512 && df(t, path) < 2*gib
+			})
 			check(t, allocate(path, "large", df(t, path)-32*mib), file(filepath.Join(path, "last"), 16<<20))
 			if err := fillUp(path); !errors.Is(err, unix.ENOSPC) {
 				t.Fatal(err)
@@ -143,25 +147,37 @@ func TestFullDiskFailsNoAcceptedWrite(t *testing.T) {
 }
 
 func TestOneVolumeDoesNotFillThePool(t *testing.T) {
+	t.Run("without a size", func(t *testing.T) { fillsAlone(t, 0, 20*mib) })
+	t.Run("with a size above the pool's", func(t *testing.T) { fillsAlone(t, 100*gib, 20*mib, 100*gib) })
+}
+
+func fillsAlone(t *testing.T, size int64, limitsLeft ...int64) {
 	s, cfg := elasticPool(t, 4*gib)
-	films, db := made(t, s, "films", 0), made(t, s, "db", 0)
+	films, db := made(t, s, "films", size), made(t, s, "db", 0)
 	empty := snapshotID(t, s, "films")
-	for range 2 { // a restart gives out nothing more
+	for range 2 { // neither a restart nor a new pod gives out more
 		soon(t, "the films have their share", func() bool {
 			rationed := s.Rationed() && df(t, db) > 48*mib
 			return errors.Is(fillUp(films), unix.EDQUOT) && rationed
 		})
+		if err := allocate(made(t, s, "films", size), "more", 16*mib); !errors.Is(err, unix.EDQUOT) {
+			t.Errorf("a new pod's write: %v", err)
+		}
 		check(t, file(filepath.Join(db, "rows"), 8<<20), s.Close())
 		s = openEagerly(t, cfg)
 	}
 	made(t, s, "db", 20*mib)
+	_, err := s.share(t.Context(), 4*gib, false)
+	if check(t, err); !errors.Is(allocate(db, "more", 24*mib), unix.EDQUOT) {
+		t.Error("a share has raised a size")
+	}
 	check(t, s.Restore(t.Context(), "films", empty))
-	soon(t, "only the size is left", func() bool {
+	soon(t, "only the sizes are left", func() bool {
 		var sizes map[uint64]int64
 		check(t, at(s.top, func(f *os.File) (err error) {
 			sizes, err = limits(f)
 			return errors.Join(err, ioctl(f, ioSync, new(int)))
 		}))
-		return !s.Rationed() && slices.Equal(slices.Collect(maps.Values(sizes)), []int64{20 * mib})
+		return !s.Rationed() && slices.Equal(slices.Sorted(maps.Values(sizes)), limitsLeft)
 	})
 }

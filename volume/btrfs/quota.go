@@ -19,6 +19,7 @@ const (
 	limitRefers  = 1 << 0 // of a group's limits
 	limitOwn     = 1 << 1
 	limitNote    = 1 << 2 // rsv_rfer, which the kernel stores and does not use
+	limitSize    = 1 << 3 // rsv_excl, likewise
 	noLimit      = ^uint64(0)
 )
 
@@ -90,16 +91,18 @@ func counting(f *os.File) (bool, error) {
 	return status.flags != 0, err
 }
 
-// limit is how many bytes may be in a subvolume; 0: any number.
+// limit is how many bytes may be in a subvolume; 0: any number. It ends a share.
 func limit(f *os.File, id uint64, size int64) error {
+	args := limitArgs{id: id, flags: limitRefers | limitNote | limitSize, refers: noLimit, note: noLimit, size: noLimit}
 	if size <= 0 {
-		return unlessOff(ioctl(f, ioGroupLimit, &limitArgs{id: id, flags: limitRefers, refers: noLimit}))
+		return unlessOff(ioctl(f, ioGroupLimit, &args))
 	}
-	return ioctl(f, ioGroupLimit, &limitArgs{id: id, flags: limitRefers, refers: uint64(size)})
+	args.refers = uint64(size)
+	return ioctl(f, ioGroupLimit, &args)
 }
 
 // limitArgs sets those of a group's limits that the flags name.
-type limitArgs struct{ id, flags, refers, own, note, _ uint64 }
+type limitArgs struct{ id, flags, refers, own, note, size uint64 }
 
 // unlimit takes away a subvolume's limit. It writes nothing if there is none.
 func unlimit(path string) error {

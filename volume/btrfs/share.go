@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// When a pool is about to be full, each volume without a size gets a limit, its share: what it has, and most of the
-// room that is left. The one that fills the pool reaches that alone, and the rest is there for the others.
+// When a pool is about to be full, each volume gets a limit, its share: what it has, and most of the room that is
+// left, but no more than its size. The one that fills the pool reaches that alone, and the others have the rest.
 
 const (
 	// A pool whose room has halved within about fallTime, to less than fallRoom, gets shares early: setting them takes
@@ -80,13 +80,13 @@ func (s *sharer) apply(ctx context.Context, store *Store, capacity int64, wanted
 	store.rationed.Store(low && shared)
 }
 
-// Rationed is whether the pool is so full that volumes without a size are held to a share of the rest. It does not block.
+// Rationed is whether the pool is so full that volumes are held to a share of the rest. It does not block.
 func (s *Store) Rationed() bool { return s.rationed.Load() }
 
 var errCounting = errors.New("btrfs is counting what is in the volumes")
 
-// share gives one to the volumes without a limit, and with renew also to those that have a share. capacity is the data
-// that the pool can hold in all. shared: some volume has one.
+// share gives one to the volumes that have none, and with renew to all. capacity is the data that the pool can hold in
+// all. shared: they have shares.
 func (s *Store) share(ctx context.Context, capacity int64, renew bool) (shared bool, err error) {
 	ids, err := s.rivals()
 	if err != nil {
@@ -96,20 +96,18 @@ func (s *Store) share(ctx context.Context, capacity int64, renew bool) (shared b
 		return false, s.liftShares()
 	}
 	set := func(top *os.File) error {
-		sizes, unread := limits(top)
-		has, err := shares(top)
-		ids = slices.DeleteFunc(ids, func(id uint64) bool { return sizes[id] != 0 && !(renew && has[id]) })
-		shared = len(has)+len(ids) > 0
-		if err := errors.Join(unread, err); err != nil || len(ids) == 0 {
+		has, err := quotas(top)
+		ids = slices.DeleteFunc(ids, func(id uint64) bool { return has[id].shared && !renew })
+		if err != nil || len(ids) == 0 {
 			return err
 		}
-		return s.setShares(top, ids, capacity)
+		return s.setShares(top, ids, has, capacity)
 	}
 	err = s.withQuotas(ctx, func() error { return at(s.top, set) })
-	return shared, err
+	return err == nil, err
 }
 
-func (s *Store) setShares(top *os.File, ids []uint64, capacity int64) error {
+func (s *Store) setShares(top *os.File, ids []uint64, has map[uint64]quota, capacity int64) error {
 	if err := s.Sync(); err != nil { // the counts are those of the last commit
 		return err
 	}
@@ -123,8 +121,9 @@ func (s *Store) setShares(top *os.File, ids []uint64, capacity int64) error {
 	}
 	room := capacity - used
 	for _, id := range ids {
-		bytes := uint64(counts[id] + max(room-lastRoom(capacity), room/2, growUnit))
-		args := limitArgs{id: id, flags: limitRefers | limitNote, refers: bytes, note: bytes}
+		size := uint64(has[id].size)
+		bytes := min(uint64(counts[id]+max(room-lastRoom(capacity), room/2, growUnit)), cmp.Or(size, noLimit))
+		args := limitArgs{id: id, flags: limitRefers | limitNote | limitSize, refers: bytes, note: bytes, size: size}
 		err = errors.Join(err, ioctl(top, ioGroupLimit, &args))
 	}
 	return err
@@ -153,32 +152,39 @@ func (s *Store) liftShares() error {
 	s.switching.Lock()
 	defer s.switching.Unlock()
 	return at(s.top, func(top *os.File) error {
-		has, err := shares(top)
-		for id := range has {
-			err = errors.Join(err, ioctl(top, ioGroupLimit, &limitArgs{id: id, flags: limitRefers | limitNote, refers: noLimit}))
+		has, err := quotas(top)
+		for id, q := range has {
+			if q.shared {
+				err = errors.Join(err, limit(top, id, q.size))
+			}
 		}
 		return err
 	})
 }
 
-// shares are the subvolumes whose limit is a share. Their note repeats it, so a size that is set later is no share.
-func shares(f *os.File) (map[uint64]bool, error) {
-	all := map[uint64]bool{}
+// quota is what a subvolume's limit stands for.
+type quota struct {
+	size   int64 // of its volume; 0: none
+	shared bool  // the limit is a share
+}
+
+// quotas are those of the subvolumes with a limit. A share is repeated in its note, and has the size beside it.
+func quotas(f *os.File) (map[uint64]quota, error) {
+	all := map[uint64]quota{}
 	return all, searchQuotas(f, groupLimit, func(group uint64, data []byte) {
-		field := func(i int) uint64 { return binary.LittleEndian.Uint64(data[8*i:]) }
-		if field(0)&limitRefers != 0 && field(1) == field(3) {
-			all[group] = true
+		field := func(i int) int64 { return int64(binary.LittleEndian.Uint64(data[8*i:])) }
+		switch flags, refers, note, size := field(0), field(1), field(3), field(4); {
+		case flags&limitRefers == 0:
+		case refers == note:
+			all[group] = quota{size, true}
+		default:
+			all[group] = quota{size: refers}
 		}
 	})
 }
 
-// sizeOf is the limit of a subvolume, unless that is a share.
+// sizeOf is the size of a subvolume, whether or not it has a share.
 func sizeOf(f *os.File, id uint64) (int64, error) {
-	before, unread := shares(f) // one may come or go meanwhile
-	size, unknown := limitOf(f, id)
-	after, err := shares(f)
-	if before[id] || after[id] {
-		size = 0
-	}
-	return size, errors.Join(unread, unknown, err)
+	all, err := quotas(f)
+	return all[id].size, err
 }

@@ -28,7 +28,9 @@ func (s *Store) Create(ctx context.Context, name string, size int64) error {
 		return err
 	}
 	if size <= 0 {
-		err = create(dir, size)
+		s.switching.Lock() // or a share would note the size that it had
+		err = create(dir, 0)
+		s.switching.Unlock()
 	} else if err = s.withQuotas(ctx, func() error { return create(dir, size) }); err == nil {
 		_, err = s.chooseLaziness()
 	}
@@ -42,7 +44,12 @@ func create(dir string, size int64) error {
 	path := filepath.Join(dir, files)
 	switch info, err := subvolume(path); {
 	case err == nil:
-		return at(dir, func(f *os.File) error { return limit(f, info.id, size) })
+		return at(dir, func(f *os.File) error {
+			if has, err := sizeOf(f, info.id); err != nil || has == size { // a new pod gets no new share
+				return err
+			}
+			return limit(f, info.id, size)
+		})
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}

@@ -166,7 +166,7 @@ type Pool struct {
 	// Stalling is the data that has so many files that size limits hold only from count to count, named as in Data.
 	Stalling  []string `json:"stalling,omitempty"`
 	Uncounted bool     `json:"uncounted,omitempty"` // size limits do not hold until btrfs has counted again
-	Rationed  bool     `json:"rationed,omitempty"`  // it is nearly full, so volumes without a size limit have one
+	Rationed  bool     `json:"rationed,omitempty"`  // it is nearly full, so each volume is held to a share of the rest
 	// ReadOnly: its Fault began with btrfs making itself read-only, and ends with a new mount.
 	ReadOnly bool `json:"readOnly,omitempty"`
 	// TurnedReadOnly is when that was found, if it lasts or was within the last day.
