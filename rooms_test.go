@@ -224,7 +224,7 @@ func TestEveryPackageSaysWhatItDoes(t *testing.T) {
 func TestNothingHappensAtImport(t *testing.T) {
 	each(t, func(path string, file *ast.File) {
 		switch path {
-		case "cmd/rookery/quietqueues/quietqueues.go", "cmd/kubectl/english/english.go":
+		case "cmd/rookery/quietqueues/quietqueues.go", "cmd/kubectl/english/english.go", "cmd/internal/headroom/headroom.go":
 			return
 		}
 		for _, d := range file.Decls {

@@ -20,15 +20,13 @@ import (
 	"k8s.io/kubectl/pkg/cmd/util"
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
+	_ "github.com/rundigitalplatform/rookery/cmd/internal/headroom"
 	"github.com/rundigitalplatform/rookery/cmd/kubectl/compose"
 	_ "github.com/rundigitalplatform/rookery/cmd/kubectl/english"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
 )
 
 func main() {
-	if os.Getenv("GOGC") == "400" { // cmd/rookery/kubectl has set it; it is not for editors and plugins
-		os.Unsetenv("GOGC")
-	}
 	streams := genericiooptions.IOStreams{In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr}
 	if len(os.Args) > 1 && os.Args[1] == handover.Compose {
 		os.Exit(compose.Main(os.Args[2:], streams))

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/cmd/internal/headroom"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/machines/selfupdate"
@@ -120,6 +121,7 @@ func up(ctx context.Context, cfg config, ready func()) error {
 
 // runPeer looks before it leaps, becomes somebody, and runs.
 func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready func()) (err error) {
+	headroom.End()
 	level, err := cfg.level()
 	if err != nil {
 		return err

@@ -21,10 +21,6 @@ import (
 //go:embed kubectl*
 var files embed.FS
 
-// collector makes Go's garbage collector wait longer than usual: a command is over before its memory matters, and a
-// quarter of its time went there. cmd/kubectl takes it out of the environment again.
-const collector = "GOGC=400"
-
 // Exec replaces this process by kubectl with the given arguments (without the
 // program's name) and environment. It returns only on failure.
 func Exec(args, env []string) error {
@@ -37,9 +33,6 @@ func Exec(args, env []string) error {
 	}
 	if err != nil {
 		return err
-	}
-	if !slices.ContainsFunc(env, func(v string) bool { return strings.HasPrefix(v, "GOGC=") }) {
-		env = append(slices.Clip(env), collector)
 	}
 	if err := syscall.Exec(path, append([]string{"kubectl"}, args...), env); err != nil {
 		return fmt.Errorf("run %s: %w", path, err)
