@@ -171,6 +171,7 @@ func New(cfg Config) (admission.Interface, error) {
 		projectRecordsName,
 		holdersName,
 		sizeLimitName,
+		poolQuotaName,
 		borrowedClaimsName,
 		podSharesName,
 		newSharesName,
@@ -219,6 +220,7 @@ func ownPlugins(cfg Config) map[string]admission.Interface {
 		quantityRangeName:      quantityRange{writes()},
 		settingsName:           &settings{writes(), cfg.SettingsProblem},
 		sizeLimitName:          sizeLimit{writes(), cfg.Client},
+		poolQuotaName:          poolQuota{writes(), cfg.Client},
 		storageWarningsName:    storageWarnings{writes(), cfg.ClassProblem, cfg.AttributesProblem},
 		updateWayName:          &updateWay{writes(), cfg.UpdateProblem},
 	}

@@ -52,7 +52,7 @@ func (p sizeLimit) boundOf(ctx context.Context, namespace, class string) (string
 	if err != nil {
 		return "", fmt.Errorf("list resource quotas: %w", err)
 	}
-	ofClass := corev1.ResourceName(class) + ".storageclass.storage.k8s.io/" + corev1.ResourceRequestsStorage
+	ofClass := corev1.ResourceName(class) + ofStorageClass + corev1.ResourceRequestsStorage
 	for _, quota := range quotas.Items {
 		for name := range quota.Spec.Hard {
 			if name == corev1.ResourceRequestsStorage || name == ofClass {

@@ -1,0 +1,81 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/admission"
+	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/kubernetes/pkg/apis/core"
+	"k8s.io/kubernetes/pkg/apis/core/helper"
+)
+
+const (
+	// poolQuotaName refuses a claim that names a pool by an annotation, and so gets around the quota on the
+	// StorageClass of that pool. Administrators are exempt: a restore has to bring a claim back as it was.
+	poolQuotaName = "PoolQuota"
+	// preferredPoolKey is volume.PreferredPoolAnnotation.
+	preferredPoolKey = "rookery.io/preferred-pool"
+	// ofStorageClass stands between a class and a resource in the names of a quota.
+	ofStorageClass = ".storageclass.storage.k8s.io/"
+)
+
+// poolQuota asks the API instead of informers: few claims name a pool.
+type poolQuota struct {
+	*admission.Handler
+	client kubernetes.Interface
+}
+
+// Validate implements admission.ValidationInterface.
+func (p poolQuota) Validate(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
+	claim, _ := a.GetObject().(*core.PersistentVolumeClaim)
+	old, _ := a.GetOldObject().(*core.PersistentVolumeClaim)
+	if claim == nil || slices.Contains(a.GetUserInfo().GetGroups(), user.SystemPrivilegedGroup) {
+		return nil
+	}
+	for _, key := range []string{poolKey, preferredPoolKey} {
+		pool := claim.Annotations[key]
+		if pool == "" || old != nil && old.Annotations[key] == pool {
+			continue
+		}
+		classes, err := p.limitedClasses(ctx, a.GetNamespace(), pool)
+		if err != nil {
+			return err
+		}
+		if len(classes) > 0 && !slices.Contains(classes, helper.GetPersistentVolumeClaimClass(claim)) {
+			return admission.NewForbidden(a, fmt.Errorf("a ResourceQuota limits this namespace's use of the pool %s: "+
+				"give the claim the StorageClass %s instead of the annotation %s", pool, strings.Join(classes, " or "), key))
+		}
+	}
+	return nil
+}
+
+// limitedClasses are the StorageClasses of a pool that a quota of the namespace names.
+func (p poolQuota) limitedClasses(ctx context.Context, namespace, pool string) (names []string, _ error) {
+	quotas, err := p.client.CoreV1().ResourceQuotas(namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list resource quotas: %w", err)
+	}
+	limited := map[string]bool{}
+	for _, quota := range quotas.Items {
+		for name := range quota.Spec.Hard {
+			if class, _, is := strings.Cut(string(name), ofStorageClass); is {
+				limited[class] = true
+			}
+		}
+	}
+	classes, err := p.client.StorageV1().StorageClasses().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list storage classes: %w", err)
+	}
+	for _, class := range classes.Items {
+		if limited[class.Name] && class.Parameters["pool"] == pool {
+			names = append(names, class.Name)
+		}
+	}
+	return names, nil
+}
