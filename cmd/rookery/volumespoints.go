@@ -70,7 +70,8 @@ checkpoints that have another version of it.
 
 func printPoints(out io.Writer, all []restorepoint.Point) error {
 	if len(all) == 0 {
-		_, err := fmt.Fprintln(out, "There are no restore points. The annotation rookery.io/snapshots of a claim schedules some.")
+		_, err := fmt.Fprintln(out, "There are no restore points. The annotation rookery.io/snapshots of a claim schedules some.\n"+
+			"A live folder gets them by itself, but loses them while its pool is short of room: see `rookery pools`.")
 		return err
 	}
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)

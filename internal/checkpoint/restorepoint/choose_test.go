@@ -40,7 +40,7 @@ func TestChoose(t *testing.T) {
 		{"db", Request{At: at(10).Add(-time.Second), As: "x"}, "", "or earlier"},
 		{"db old", Request{At: at(10).Add(-time.Second)}, "old=kept/e", "db stays as it is"},
 		{"old", Request{At: at(40)}, "old=kept/e", ""},
-		{"db", Request{At: at(9)}, "", "or earlier"},
+		{"db", Request{At: at(9)}, "", "or earlier: for the oldest"},
 		{"new", Request{Point: "kept/a"}, "", "has no data of new, only of db"},
 		{"", Request{Point: "night", As: "x"}, "", "name one of db, log"},
 		{"", Request{Point: "bakup/nigt"}, "", "did you mean backup/night"},

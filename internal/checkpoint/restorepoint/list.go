@@ -126,6 +126,8 @@ func (s Saved) pointOf(v *snapshotv1.VolumeSnapshot) (_ Point, listed bool) {
 		p.Reason = "automatic"
 	} else if v.Labels[folder.ReplacedLabel] != "" {
 		p.Reason = "before a file was restored"
+	} else if v.Labels[folder.SnapshotLabel] != "" {
+		p.Reason = "before compose up"
 	}
 	if v.Status != nil && v.Status.CreationTime != nil && v.Status.CreationTime.After(p.At) {
 		p.At = v.Status.CreationTime.Time

@@ -30,8 +30,7 @@ func (c *Choice) byTime(all []Point, scope Scope, at time.Time) error {
 		c.addDeleted(all, early, oldest)
 	}
 	if len(c.Points) == 0 {
-		return fmt.Errorf("there is no restore point of %s or earlier: `rookery volumes points` lists them all",
-			at.Format(time.DateTime))
+		return tooEarly(Having(all, scope.Claims), at)
 	}
 	for _, p := range Having(all, c.Claims()) { // a schedule takes its snapshot just after the hour
 		if late := p.At.Truncate(time.Second).Sub(at); late > 0 && late < sameTime && p.Kind != Kept {
@@ -40,6 +39,16 @@ func (c *Choice) byTime(all []Point, scope Scope, at time.Time) error {
 	}
 	c.preferOneMoment(early, slices.DeleteFunc(c.Claims(), func(claim string) bool { return slices.Contains(scope.Local, claim) }))
 	return nil
+}
+
+// tooEarly is the error for a time before all points. It offers the oldest.
+func tooEarly(all []Point, at time.Time) error {
+	do := "`rookery volumes points` lists them all"
+	if all = slices.DeleteFunc(all, func(p Point) bool { return p.Kind == Kept }); len(all) > 0 {
+		oldest := slices.MinFunc(all, func(a, b Point) int { return a.At.Compare(b.At) })
+		do = fmt.Sprintf("for the oldest, of %s, use `--from %s`; %s", oldest.At.In(at.Location()).Format(time.DateTime), oldest.Name, do)
+	}
+	return fmt.Errorf("there is no restore point of %s or earlier: %s", at.Format(time.DateTime), do)
 }
 
 // notAfter returns the points whose data the claims had at a time or before, each with the last time at which they had it,

@@ -109,6 +109,9 @@ func (s *Set) Used() bool {
 	return err == nil || slices.ContainsFunc(all, func(d *disk) bool { return d.opened() != nil })
 }
 
+// Size is how many bytes a replicated volume or a snapshot has, shared ones included.
+func (s *Set) Size(name string) (int64, error) { return replicated{set: s}.Used(name) }
+
 // Local is the store of the local volumes of all pools. It is a [volume.Meter].
 func (s *Set) Local() volume.Store { return local{s} }
 

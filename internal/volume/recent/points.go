@@ -105,7 +105,7 @@ func (k *keeper) prune(ctx context.Context, h *history, now time.Time) (failed e
 		due := given || h.volume != "" && slices.Contains(over, p)
 		if k.Copier.Head(p.content()) != "" {
 			room, err := k.room(p.content())
-			if h.room[p.uid] = cmp.Or(before[p.uid], room); err == nil && !due && crowds(h.room[p.uid], room) {
+			if h.room[p.uid] = cmp.Or(before[p.uid], room); err == nil && !due && crowds(h.room[p.uid], room) && k.matters(p, room) {
 				k.warn(h, "Restore point %s is deleted early, because the disk of %s is filling up", p.name, k.Self)
 				due = true
 			}
@@ -124,6 +124,12 @@ func (k *keeper) prune(ctx context.Context, h *history, now time.Time) (failed e
 		}
 	}
 	return failed
+}
+
+// matters is true unless a point is known to be [negligible].
+func (k *keeper) matters(p point, room int64) bool {
+	size, err := k.Pools.Size(p.content())
+	return err != nil || !negligible(size, room)
 }
 
 // delete spares a point whose label somebody has removed since it was listed. stuck: the point is to go, and the API

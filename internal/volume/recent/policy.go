@@ -18,7 +18,7 @@ const (
 	shortLife, longLife = 3 * time.Hour, 48 * time.Hour
 	// patience is for a point to become ready. Its captured snapshot is pruned before that.
 	patience = 5 * time.Minute
-	// floor is the room in bytes below which a pool has no points: they go before checkpoints and deleted claims do.
+	// floor is the room in bytes below which a pool gets no points, and loses them: before checkpoints and deleted claims.
 	floor = 1 << 30
 )
 
@@ -66,3 +66,6 @@ func expired(all []point, ended, now time.Time) (over []point) {
 // crowds tells whether a point has to go from a pool, given the room in bytes when it was new and now. Without quota
 // groups nobody knows what a snapshot holds, but what was overwritten since is no more than the room that was lost.
 func crowds(then, now int64) bool { return now < max(floor, then/2) }
+
+// negligible tells a point whose deletion would help no writer, by all the bytes that it has and the room.
+func negligible(size, room int64) bool { return size < room/64 }

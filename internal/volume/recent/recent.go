@@ -49,6 +49,7 @@ type Copier interface {
 type Pools interface {
 	Of(name string) string
 	Room(name string) (int64, error)
+	Size(name string) (int64, error)
 }
 
 // Config is what [Run] needs; all of it is required.

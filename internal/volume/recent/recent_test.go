@@ -32,12 +32,14 @@ type site struct {
 	now    time.Time
 	head   string
 	room   int64
+	size   int64    // of each point
 	given  []string // the data that was given up
 }
 
 func (s *site) SnapshotRecords() []lifecycle.Record { return nil }
 func (s *site) Of(string) string                    { return volume.DefaultPool }
 func (s *site) Room(string) (int64, error)          { return s.room, nil }
+func (s *site) Size(string) (int64, error)          { return s.size, nil }
 
 func (s *site) Head(name string) string {
 	if slices.Contains(s.given, name) {
@@ -57,7 +59,7 @@ func (s *site) Capture(_ context.Context, volumes map[string][]string) (map[stri
 
 func newSite(t *testing.T) *site {
 	//lint:ignore SA1019 this module has no NewClientset
-	s := &site{T: t, api: fakesnapshots.NewSimpleClientset(), now: time.Date(2026, 1, 1, 9, 0, 0, 0, time.UTC), head: "photos", room: 100 << 30}
+	s := &site{T: t, api: fakesnapshots.NewSimpleClientset(), now: time.Date(2026, 1, 1, 9, 0, 0, 0, time.UTC), head: "photos", room: 100 << 30, size: 10 << 30}
 	s.api.PrependReactor("create", "*", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		v := a.(clienttesting.CreateAction).GetObject().(*snapshotv1.VolumeSnapshot)
 		v.UID, v.CreationTimestamp.Time, v.Status = types.UID(v.Name), s.now, &snapshotv1.VolumeSnapshotStatus{ReadyToUse: new(true)}
@@ -137,6 +139,18 @@ func TestPointsGiveWay(t *testing.T) {
 	s.room = floor - 1
 	if s.after(time.Hour, true); len(s.api.Actions()) > 1 {
 		t.Errorf("without room: %v", s.api.Actions())
+	}
+}
+
+func TestSmallPointsOutlastAnotherProjectsGrowth(t *testing.T) {
+	s := newSite(t)
+	before := s.after(30*time.Minute, true)
+	s.size, s.room = 1<<20, 200<<20
+	if has := s.after(2*time.Minute, true); !slices.Equal(has, before) {
+		t.Errorf("%v are left of %v", has, before)
+	}
+	if s.room = 20 << 20; len(s.after(2*time.Minute, true)) > 0 {
+		t.Error("they stay in a full pool")
 	}
 }
 
