@@ -40,6 +40,19 @@ func reserveOf(dir string, settings eviction.Settings) (int64, error) {
 	return reserve, nil
 }
 
+// stateReserve is more than a peer needs free on the disk of its state, to lead and to vote.
+const stateReserve = 192 << 20
+
+// reserve is [reserveOf], but at least [stateReserve] on the disk of the data directory.
+func (v *Volumes) reserve(dir string) (int64, error) {
+	reserve, err := reserveOf(dir, v.cfg.Eviction)
+	var here, data unix.Stat_t
+	if unix.Stat(dir, &here) == nil && unix.Stat(filepath.Dir(v.cfg.Dir), &data) == nil && here.Dev == data.Dev {
+		reserve = max(reserve, stateReserve)
+	}
+	return reserve, err
+}
+
 // Room is how many bytes more the volumes of each kind may have on this machine.
 func (v *Volumes) Room() (map[string]int64, error) {
 	replicated, err := v.roomOf(filepath.Join(v.cfg.Dir, "replicated"))
@@ -59,7 +72,7 @@ func (v *Volumes) roomOf(dir string) (int64, error) {
 		}
 		dir = filepath.Dir(dir) // the data directory is there
 	}
-	reserve, err := reserveOf(dir, v.cfg.Eviction)
+	reserve, err := v.reserve(dir)
 	if err != nil {
 		return 0, err
 	}
@@ -76,7 +89,7 @@ func (v *Volumes) uploadRoom(name string, spooled int64) (int64, error) {
 	if v.pools.Of(name) != volume.DefaultPool || spool.Dev != pool.Dev {
 		return v.pools.Room(name)
 	}
-	reserve, err := reserveOf(dir, v.cfg.Eviction)
+	reserve, err := v.reserve(dir)
 	if err != nil {
 		return 0, err
 	}
@@ -99,7 +112,7 @@ func (v *Volumes) openReplicated(dir string) (pools.Store, error) {
 		if err := os.MkdirAll(dir, 0o700); err != nil { // it may be on a disk of its own
 			return nil, err
 		}
-		reserve, err := reserveOf(dir, v.cfg.Eviction)
+		reserve, err := v.reserve(dir)
 		if err != nil {
 			return nil, err
 		}
