@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// eventsPerSecond may clients create on a peer, after eventBurst at once. Every peer has each in its memory for an hour.
+	// eventsPerSecond may clients create on a peer, after eventBurst at once. Each is a write on every peer.
 	eventsPerSecond = 5
 	eventBurst      = 1000
 	// longDelay in the backlog is a sign of overload, and not of a burst.

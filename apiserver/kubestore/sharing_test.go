@@ -298,7 +298,7 @@ func TestCloseEndsWatches(t *testing.T) {
 func TestUnbrokenWatchHasOnlyItsLastBookmark(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	for ctx, want := range map[context.Context]time.Duration{ctx: time.Minute, Unbroken(ctx): time.Hour, Unbroken(t.Context()): time.Minute} {
+	for ctx, want := range map[context.Context]time.Duration{ctx: time.Minute, Unbroken(ctx): time.Hour, Unbroken(t.Context()): unbrokenBookmarks} {
 		w := &watcher{s: &Storage{bookmarks: time.Minute}, ctx: ctx}
 		if have := time.Until(w.nextBookmark()).Round(time.Minute); have != want {
 			t.Errorf("%v: a bookmark in %s, want %s", ctx, have, want)

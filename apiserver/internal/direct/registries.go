@@ -92,8 +92,11 @@ func (f feed) Convert(internal runtime.Object) (runtime.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Objects are compared with those of typed clients, which name no kinds.
+	// Objects are compared with those of typed clients, which name no kinds and have no empty maps.
 	obj.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
+	if m := obj.(metav1.Object); len(m.GetAnnotations()) == 0 {
+		m.SetAnnotations(nil)
+	}
 	if set, ok := obj.(*appsv1.StatefulSet); ok {
 		for i := range set.Spec.VolumeClaimTemplates {
 			set.Spec.VolumeClaimTemplates[i].TypeMeta = metav1.TypeMeta{}
