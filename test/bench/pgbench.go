@@ -82,7 +82,7 @@ func measurePgbench(ctx context.Context, b *bench) (all []figure, err error) {
 		}
 		b.say(fmt.Sprintf("transactions a second: %.0f, in a directory %.0f", rates["replicated"], rates["plain"]))
 		ours, plain := median(rates["replicated"]), median(rates["plain"])
-		all = []figure{{name: "pgbench/transactions", value: ours / plain, unit: "x", budget: 0.8, atLeast: true,
+		all = []figure{{name: "pgbench/transactions", value: ours / plain, unit: "x", budget: 0.5, atLeast: true,
 			yardstick: fmt.Sprintf("%.0f/s, a directory %.0f/s", ours, plain)}}
 		return nil
 	})

@@ -15,7 +15,7 @@ const (
 	// proxyRounds is how often the proxies take turns. A row has the median.
 	proxyRounds = 5
 	// proxyLead is how many times Traefik's requests Rookery has to serve.
-	proxyLead = 1.3
+	proxyLead = 1.5
 	// idleClients is how many connections are left open, handshakes how many are made in a round.
 	idleClients, handshakes = 5000, 400
 )
