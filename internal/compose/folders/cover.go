@@ -55,6 +55,11 @@ func at(r *record, do func(place) error) error {
 		return fmt.Errorf("%w: mount its disk, or put the directory back", err)
 	}
 	defer parent.Close()
+	return within(parent, r, do)
+}
+
+// within is [at] for a parent that is open.
+func within(parent *os.File, r *record, do func(place) error) error {
 	tree, err := unix.OpenTree(fd(parent), "", unix.OPEN_TREE_CLONE|unix.AT_EMPTY_PATH|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {
 		return fmt.Errorf("look below the mounts in %s: %w", parent.Name(), err)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,7 +15,6 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
 	"github.com/rundigitalplatform/rookery/internal/volume/fileops"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/beneath"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -49,7 +47,7 @@ func (p place) pair(volumes filesync.Volumes) filesync.Pair {
 // withPair saves the record after do.
 func (w *worker) withPair(do func(filesync.Pair) error) error {
 	var failed error
-	if err := at(w.record, func(p place) error { failed = do(p.pair(ownFiles{w.Manager})); return nil }); err != nil {
+	if err := w.at(func(p place) error { failed = do(p.pair(ownFiles{w.Manager})); return nil }); err != nil {
 		return fmt.Errorf("%w. If its project was moved, run `rookery compose -p %s up -d` there", err, w.record.Namespace)
 	}
 	if errors.Is(failed, filesync.ErrBusy) {
@@ -84,7 +82,7 @@ func (w *worker) attachFile(ctx context.Context, claim *v1.PersistentVolumeClaim
 func (w *worker) releaseFile(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
 	r := w.record
 	if claim != nil && r.Written { // else only the volume would have the service's writes
-		err := at(r, place.createFile)
+		err := w.at(place.createFile)
 		if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ELOOP) { // its directory may be gone too
 			return fmt.Errorf("create it again: %w", err)
 		}
@@ -137,39 +135,6 @@ func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim, 
 		r.Epoch = history.Epoch().Number
 	}
 	return err
-}
-
-// follow gives the record the path that its folder has now, if a directory above it was renamed. A directory is found by
-// its mount, and an attached file by its open parent.
-func (w *worker) follow() (err error) {
-	r := w.record
-	if w.parent != nil {
-		var stat unix.Stat_t
-		now, unread := os.Readlink(beneath.Self(fd(w.parent)))
-		if err := cmp.Or(unread, unix.Fstat(fd(w.parent), &stat)); err != nil {
-			return err
-		}
-		if stat.Nlink == 0 && r.Written { // what a new directory has under its name is no edit
-			r.forgetBase()
-		} else if there := (unix.Stat_t{}); unix.Stat(now, &there) == nil && there.Dev == stat.Dev && there.Ino == stat.Ino {
-			r.Path = filepath.Join(now, filepath.Base(r.Path))
-		}
-	}
-	if r.needsSeal() {
-		err = w.mount().follow()
-	}
-	w.holdParent()
-	return cmp.Or(err, r.save())
-}
-
-// holdParent opens that of an attached file anew, and closes any other.
-func (w *worker) holdParent() {
-	if w.parent != nil {
-		w.parent.Close()
-	}
-	if w.parent = nil; w.record.File && w.record.Phase == covered {
-		w.parent, _ = openParent(w.record.Path) // each step tells of one that is missing
-	}
 }
 
 // snapshotFile makes one restore point of a file's content, however often its replacement fails.

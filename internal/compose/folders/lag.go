@@ -28,6 +28,7 @@ const (
 type lag struct {
 	mounted  bool // the volume's file is, on the machine's
 	database bool // programs on both sides need each other's locks
+	recheck  bool // no pod was seen with it since the last verb, so a mount may be needless
 	latest   fileops.File
 	writes   int       // in a row
 	written  time.Time // the last of them
@@ -56,7 +57,8 @@ func (l *lag) needsMount() bool {
 
 // followFile keeps an attached file current: by a copy, which editors can replace, and by a mount where that will not do.
 func (w *worker) followFile(ctx context.Context, claim *v1.PersistentVolumeClaim, pair filesync.Pair) error {
-	r, flushed := w.record, w.flushed.Swap(false)
+	r := w.record
+	w.recheck = w.flushed.Swap(false) || w.recheck
 	f, err := pair.Stat(ctx)
 	if err != nil {
 		return errors.Join(err, w.mountFile())
@@ -66,9 +68,9 @@ func (w *worker) followFile(ctx context.Context, claim *v1.PersistentVolumeClaim
 	w.database = r.Written && bytes.Contains(head, []byte{0})
 	w.saw(f, behind, time.Now())
 	mount := w.needsMount() && (behind || w.mounted || !isOpen(pair)) // a program here may be creating the database
-	if mount && (flushed || !w.mounted) {                             // after `stop`, the user may want to replace it
+	if mount && (w.recheck || !w.mounted) {                           // after `stop`, the user may want to replace it
 		user, _, err := w.users(ctx, r)
-		mount = user != "" || err != nil
+		mount, w.recheck = user != "" || err != nil, user == ""
 	}
 	if !mount || !behind && !w.mounted {
 		switch err := w.syncFile(ctx, claim, pair); {
