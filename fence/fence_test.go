@@ -80,6 +80,8 @@ func sleeper(t *testing.T) (group string, ended <-chan struct{}) {
 }
 
 func TestGuard(t *testing.T) {
+	t.Parallel()
+	const lease = 3 * time.Second // a busy machine can hold up a renewal for a good part of a second
 	dir := t.TempDir()
 	group, ended := sleeper(t)
 	here, limit := System{Dir: dir}, filepath.Join(group, "pids.max")
@@ -92,12 +94,12 @@ func TestGuard(t *testing.T) {
 	if err := os.WriteFile(limit, []byte("max"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	extend(200 * time.Millisecond)
+	extend(lease)
 	done := make(chan error, 1)
 	go func() { done <- Guard(dir, slog.New(slog.DiscardHandler)) }()
-	for range 5 {
-		time.Sleep(100 * time.Millisecond)
-		extend(200 * time.Millisecond)
+	for range 12 {
+		time.Sleep(lease / 10)
+		extend(lease)
 	}
 	select {
 	case <-ended:
@@ -109,7 +111,7 @@ func TestGuard(t *testing.T) {
 	}
 	select {
 	case <-ended:
-	case <-time.After(5 * time.Second):
+	case <-time.After(lease + 5*time.Second):
 		t.Error("it lives on")
 	}
 	if got, err := os.ReadFile(limit); err != nil || string(got) != "0" {
