@@ -244,3 +244,27 @@ func TestAStoppedInformerRefusesAHandler(t *testing.T) {
 		w.must(w.informer.RemoveEventHandler(first.handle))
 	})
 }
+
+func TestATransformAndAnErrorHandlerAreTakenBeforeTheStart(t *testing.T) {
+	for _, wrapped := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w, lists, failures := newWorld(t, wrapped), 0, 0
+			w.api.PrependReactor("list", "*", func(clienttesting.Action) (bool, runtime.Object, error) {
+				lists++
+				return lists == 1, nil, apierrors.NewServiceUnavailable("not yet")
+			})
+			w.must(w.informer.SetWatchErrorHandler(func(*cache.Reflector, error) { failures++ }))
+			w.must(w.informer.SetTransform(func(obj any) (any, error) {
+				obj.(*corev1.ConfigMap).Data["value"] = "transformed"
+				return obj, nil
+			}))
+			w.start()
+			time.Sleep(time.Minute)
+			w.values["first"] = "transformed"
+			w.current(w.add(false))
+			if late := w.informer.SetTransform(nil); failures != 1 || late == nil {
+				t.Errorf("wrapped %t: %d failures, and after the start: %v", wrapped, failures, late)
+			}
+		})
+	}
+}

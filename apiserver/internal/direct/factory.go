@@ -2,7 +2,7 @@
 //
 // One of client-go's encodes and decodes each change, and has ten goroutines, with two more and a buffer of 1,024 events
 // for each handler. A leader has some fifty informers and 150 handlers, nearly all of them idle. Here an informer has
-// three goroutines, and an idle handler none. Listing, watching and retries are still client-go's reflector.
+// three goroutines, and an idle handler none. Listing and watching are still client-go's reflector.
 package direct
 
 import (

@@ -2,8 +2,8 @@ package direct
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -12,12 +12,10 @@ import (
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/clock"
 )
 
 type registration = cache.ResourceEventHandlerRegistration
-
-// errShared refuses what would change an informer for all its users.
-var errShared = errors.New("the whole process shares this informer: make one of your own")
 
 // informer is a [cache.SharedIndexInformer], and its own [cache.DoneChecker].
 type informer struct {
@@ -25,6 +23,10 @@ type informer struct {
 	example runtime.Object
 	indexer cache.Indexer
 	synced  chan struct{} // closed when the first list is in the indexer, and pushed to the listeners
+
+	// These do not change after the start.
+	transform cache.TransformFunc // may be nil
+	failed    cache.WatchErrorHandlerWithContext
 
 	mu               sync.Mutex // also held from a change of the indexer until the listeners have its event
 	listeners        []*listener
@@ -34,7 +36,7 @@ type informer struct {
 func newInformer(source Source, example runtime.Object) *informer {
 	byNamespace := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
 	return &informer{
-		source: source, example: example, synced: make(chan struct{}),
+		source: source, example: example, synced: make(chan struct{}), failed: cache.DefaultWatchErrorHandler,
 		indexer: cache.NewIndexer(cache.DeletionHandlingMetaNamespaceKeyFunc, byNamespace),
 	}
 }
@@ -57,7 +59,15 @@ func (i *informer) RunWithContext(ctx context.Context) {
 		return
 	}
 	options := cache.ReflectorOptions{Name: i.Name(), TypeDescription: i.Name()}
-	cache.NewReflectorWithOptions(feed, nil, store{i, feed}, options).RunWithContext(ctx)
+	reflector := cache.NewReflectorWithOptions(feed, nil, store{i, feed}, options)
+	// The reflector's own loop takes no error handler from outside its package. This has the same backoff.
+	retry := wait.Backoff{Duration: 800 * time.Millisecond, Cap: 30 * time.Second, Steps: math.MaxInt32, Factor: 2, Jitter: 1}
+	_ = retry.DelayWithReset(clock.RealClock{}, 2*time.Minute).Until(ctx, true, true, func(ctx context.Context) (bool, error) {
+		if err := reflector.ListAndWatchWithContext(ctx); err != nil {
+			i.failed(ctx, reflector, err)
+		}
+		return false, nil
+	}) // it ends only with ctx
 }
 
 func (i *informer) stop() {
@@ -124,11 +134,27 @@ func (i *informer) GetStore() cache.Store                 { return i.indexer }
 func (i *informer) GetIndexer() cache.Indexer             { return i.indexer }
 func (i *informer) AddIndexers(more cache.Indexers) error { return i.indexer.AddIndexers(more) }
 
-func (*informer) SetTransform(cache.TransformFunc) error             { return errShared }
-func (*informer) SetWatchErrorHandler(cache.WatchErrorHandler) error { return errShared }
+func (i *informer) SetTransform(f cache.TransformFunc) error {
+	return i.configure(func() { i.transform = f })
+}
 
-func (*informer) SetWatchErrorHandlerWithContext(cache.WatchErrorHandlerWithContext) error {
-	return errShared
+func (i *informer) SetWatchErrorHandler(h cache.WatchErrorHandler) error {
+	return i.SetWatchErrorHandlerWithContext(func(_ context.Context, r *cache.Reflector, err error) { h(r, err) })
+}
+
+func (i *informer) SetWatchErrorHandlerWithContext(h cache.WatchErrorHandlerWithContext) error {
+	return i.configure(func() { i.failed = h })
+}
+
+// configure calls set unless the informer has started.
+func (i *informer) configure(set func()) error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.started {
+		return fmt.Errorf("the informer of %s has already started", i.Name())
+	}
+	set()
+	return nil
 }
 
 // controller runs nothing, like client-go's: the garbage collector would end the informer with its term.

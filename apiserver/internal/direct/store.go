@@ -91,7 +91,10 @@ func (s store) Bookmark(version string) error {
 func (store) Resync() error { return nil }
 
 func (s store) convert(obj any) (_ any, key string, err error) {
-	if obj, err = s.feed.Convert(obj.(runtime.Object)); err == nil {
+	if obj, err = s.feed.Convert(obj.(runtime.Object)); err == nil && s.transform != nil {
+		obj, err = s.transform(obj)
+	}
+	if err == nil {
 		key, err = cache.MetaNamespaceKeyFunc(obj)
 	}
 	return obj, key, err
