@@ -6,17 +6,20 @@ import (
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubernetes/pkg/apis/core"
 	"k8s.io/kubernetes/pkg/apis/core/helper"
+	"k8s.io/utils/ptr"
 )
 
 const (
-	// poolQuotaName refuses a claim that names a pool by an annotation, and so gets around the quota on the
-	// StorageClass of that pool. Administrators are exempt: a restore has to bring a claim back as it was.
+	// poolQuotaName refuses a claim that names a pool by an annotation or a VolumeAttributesClass, and so gets
+	// around the quota on the StorageClass of that pool.
+	// Administrators are exempt: a restore has to bring a claim back as it was.
 	poolQuotaName = "PoolQuota"
 	// preferredPoolKey is volume.PreferredPoolAnnotation.
 	preferredPoolKey = "rookery.io/preferred-pool"
@@ -38,20 +41,36 @@ func (p poolQuota) Validate(ctx context.Context, a admission.Attributes, _ admis
 		return nil
 	}
 	for _, key := range []string{poolKey, preferredPoolKey} {
-		pool := claim.Annotations[key]
-		if pool == "" || old != nil && old.Annotations[key] == pool {
-			continue
-		}
-		classes, err := p.limitedClasses(ctx, a.GetNamespace(), pool)
-		if err != nil {
-			return err
-		}
-		if len(classes) > 0 && !slices.Contains(classes, helper.GetPersistentVolumeClaimClass(claim)) {
-			return admission.NewForbidden(a, fmt.Errorf("a ResourceQuota limits this namespace's use of the pool %s: "+
-				"give the claim the StorageClass %s instead of the annotation %s", pool, strings.Join(classes, " or "), key))
+		if pool := claim.Annotations[key]; old == nil || old.Annotations[key] != pool {
+			if err := p.check(ctx, a, claim, pool, "the annotation "+key); err != nil {
+				return err
+			}
 		}
 	}
-	return nil
+	name := ptr.Deref(claim.Spec.VolumeAttributesClassName, "")
+	if name == "" || old != nil && ptr.Deref(old.Spec.VolumeAttributesClassName, "") == name {
+		return nil
+	}
+	class, err := p.client.StorageV1().VolumeAttributesClasses().Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil // the claim waits for an administrator to create it
+	} else if err != nil {
+		return fmt.Errorf("get the VolumeAttributesClass %s: %w", name, err)
+	}
+	return p.check(ctx, a, claim, class.Parameters["pool"], "the VolumeAttributesClass "+name)
+}
+
+// check refuses a pool whose quota would not count the claim. means is what names the pool, which may be empty.
+func (p poolQuota) check(ctx context.Context, a admission.Attributes, claim *core.PersistentVolumeClaim, pool, means string) error {
+	if pool == "" {
+		return nil
+	}
+	classes, err := p.limitedClasses(ctx, a.GetNamespace(), pool)
+	if err != nil || len(classes) == 0 || slices.Contains(classes, helper.GetPersistentVolumeClaimClass(claim)) {
+		return err
+	}
+	return admission.NewForbidden(a, fmt.Errorf("a ResourceQuota limits this namespace's use of the pool %s: "+
+		"give the claim the StorageClass %s instead of %s", pool, strings.Join(classes, " or "), means))
 }
 
 // limitedClasses are the StorageClasses of a pool that a quota of the namespace names.

@@ -14,13 +14,18 @@ import (
 	"k8s.io/kubernetes/pkg/apis/core"
 )
 
-func TestAPoolAnnotationDoesNotGetAroundAQuota(t *testing.T) {
+func TestNamingAPoolDoesNotGetAroundAQuota(t *testing.T) {
 	plugin := poolQuota{client: fake.NewClientset(
 		&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, Parameters: map[string]string{"pool": "ssd"}},
+		&storagev1.VolumeAttributesClass{ObjectMeta: metav1.ObjectMeta{Name: "on-ssd"}, Parameters: map[string]string{"pool": "ssd"}},
 		&corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: "limited", Name: "q"},
 			Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{"fast.storageclass.storage.k8s.io/requests.storage": {}}}})}
-	for _, key := range []string{poolKey, preferredPoolKey} {
+	for _, key := range []string{poolKey, preferredPoolKey, "attributes"} {
 		claim := func(class, pool string) *core.PersistentVolumeClaim {
+			if key == "attributes" {
+				return &core.PersistentVolumeClaim{
+					Spec: core.PersistentVolumeClaimSpec{StorageClassName: &class, VolumeAttributesClassName: new("on-" + pool)}}
+			}
 			return &core.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{key: pool}},
 				Spec: core.PersistentVolumeClaimSpec{StorageClassName: &class}}
 		}
