@@ -46,11 +46,17 @@ const stateReserve = 192 << 20
 // reserve is [reserveOf], but at least [stateReserve] on the disk of the data directory.
 func (v *Volumes) reserve(dir string) (int64, error) {
 	reserve, err := reserveOf(dir, v.cfg.Eviction)
+	if err != nil {
+		return 0, err
+	}
 	var here, data unix.Stat_t
-	if unix.Stat(dir, &here) == nil && unix.Stat(filepath.Dir(v.cfg.Dir), &data) == nil && here.Dev == data.Dev {
+	if err := errors.Join(unix.Stat(dir, &here), unix.Stat(filepath.Dir(v.cfg.Dir), &data)); err != nil {
+		return 0, fmt.Errorf("compare the disk of %s with that of the data directory: %w", dir, err)
+	}
+	if here.Dev == data.Dev {
 		reserve = max(reserve, stateReserve)
 	}
-	return reserve, err
+	return reserve, nil
 }
 
 // Room is how many bytes more the volumes of each kind may have on this machine.
