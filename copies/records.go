@@ -48,7 +48,7 @@ type registry struct {
 	contents snapshotlisters.VolumeSnapshotContentLister // nil: there are none, or they are not all known yet
 	ending   map[string]*stored                          // see [registry.heard]
 	synced   bool                                        // see [registry.synchronize]
-	last     records                                     // only read uses it
+	last     records                                     // only read and parse use it
 }
 
 // heard is told of each object that is new, changed or gone. A record may go before a plan has seen that it is being
@@ -110,28 +110,14 @@ func (reg *registry) read() (records, error) {
 	if err != nil {
 		return records{}, fmt.Errorf("list volumes and snapshots: %w", err)
 	}
-	var all []*stored
-	for _, pv := range volumes {
-		s := &stored{pv: pv}
-		if reg.cfg.Claims != nil {
-			s.claim = volume.ClaimOf(pv, reg.cfg.Claims.Lister())
-		}
-		if known := before.byName[volume.Name(pv)]; known != nil && known.pv == s.pv && known.claim == s.claim {
-			all = append(all, known)
-		} else if volume.Name(pv) != "" {
-			s.Record = volume.RecordOf(pv, s.claim)
-			all = append(all, s)
-		}
-	}
-	for _, content := range contents {
-		if r, ours := volume.RecordOfContent(content); ours {
-			all = append(all, &stored{Record: r, content: content})
-		}
-	}
+	all := reg.parse(volumes, contents)
 	all = append(all, reg.lingering(all)...)
-	now := records{byName: map[string]*stored{}, byClaim: map[string]string{}, synced: synced, read: began}
-	for _, s := range all {
-		now.sorted = append(now.sorted, s.Record)
+	now := records{
+		sorted: make([]lifecycle.Record, len(all)), byName: make(map[string]*stored, len(all)),
+		byClaim: make(map[string]string, len(volumes)), synced: synced, read: began,
+	}
+	for i, s := range all {
+		now.sorted[i] = s.Record
 	}
 	now.sorted = volume.SortRecords(now.sorted)
 	for _, s := range all {
@@ -152,6 +138,30 @@ func (reg *registry) read() (records, error) {
 	}
 	reg.last = now
 	return now, nil
+}
+
+// parse returns the records of those objects that are ours. It reuses the last ones where the objects are the same.
+func (reg *registry) parse(volumes []*v1.PersistentVolume, contents []*snapshotv1.VolumeSnapshotContent) []*stored {
+	all := make([]*stored, 0, len(volumes)+len(contents))
+	for _, pv := range volumes {
+		var claim *v1.PersistentVolumeClaim
+		if reg.cfg.Claims != nil {
+			claim = volume.ClaimOf(pv, reg.cfg.Claims.Lister())
+		}
+		if known := reg.last.byName[volume.Name(pv)]; known != nil && known.pv == pv && known.claim == claim {
+			all = append(all, known)
+		} else if volume.Name(pv) != "" {
+			all = append(all, &stored{Record: volume.RecordOf(pv, claim), pv: pv, claim: claim})
+		}
+	}
+	for _, content := range contents {
+		if known := reg.last.byName[content.Name]; known != nil && known.content == content {
+			all = append(all, known)
+		} else if r, ours := volume.RecordOfContent(content); ours {
+			all = append(all, &stored{Record: r, content: content})
+		}
+	}
+	return all
 }
 
 // synchronize notes when the informers have been as new as the cluster for the first time. Before that this peer may
