@@ -183,6 +183,11 @@ func (m *Manager) users(ctx context.Context, r *record) (ofClaim, ofPath string,
 	for i := range pods.Items {
 		pod := &pods.Items[i]
 		ended := pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed || podoptions.Lost(pod)
+		if r.File { // `stop` waits for the containers, and not for their pod
+			ended = ended || !slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool {
+				return !podoptions.StateOf(pod, c.Name).Final
+			})
+		}
 		if !ended && claimref.Uses(pod, r.Namespace, r.Claim) {
 			ofClaim = pod.Namespace + "/" + pod.Name
 		}
