@@ -21,6 +21,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apiextensions-apiserver/pkg/client/clientset/clientset"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,6 +33,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/controller"
+	"github.com/rundigitalplatform/rookery/controller/gatewayapi"
 	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/rollout"
@@ -268,6 +270,31 @@ func TestCluster(t *testing.T) {
 	}
 }
 
+func (c *cluster) servesGateway(resource string) {
+	c.t.Helper()
+	c.eventually(resource+" are served", func() bool {
+		return c.admin.Discovery().RESTClient().Get().AbsPath("/apis/gateway.networking.k8s.io/v1", resource).Do(c.t.Context()).Error() == nil
+	})
+}
+
+func TestALeaderCompletesTheDefinitionsOfTheOneBefore(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	all, err := gatewayapi.Definitions()
+	must(t, err)
+	client, err := clientset.NewForConfig(c.server.ClientConfig("admin", "system:masters"))
+	must(t, err)
+	for _, crd := range all[:len(all)-1] {
+		for _, version := range crd.Spec.Versions {
+			version.Schema.OpenAPIV3Schema.Properties = nil // which take long to validate
+		}
+		_, err := client.ApiextensionsV1().CustomResourceDefinitions().Create(t.Context(), crd, metav1.CreateOptions{})
+		must(t, err)
+	}
+	defer c.term()()
+	c.servesGateway(all[len(all)-1].Spec.Names.Plural)
+}
+
 // TestTermsLeakNothing runs three terms in one process.
 func TestTermsLeakNothing(t *testing.T) {
 	c := newCluster(t)
@@ -283,6 +310,7 @@ func TestTermsLeakNothing(t *testing.T) {
 			pods, err := c.admin.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{})
 			return err == nil && len(pods.Items) == 0
 		})
+		c.servesGateway("backendtlspolicies") // custom resources have an informer too
 		stop()
 		// What upstream leaves to end by itself may take a moment.
 		n := goruntime.NumGoroutine()

@@ -33,9 +33,11 @@ func runDefinitions(ctx context.Context, e *env) error {
 			return err
 		}
 	}
-	// The newest of each API tells for the others: to read them all takes some megabytes.
+	// To read them all takes some megabytes. So two of each API tell for the others: the newest, which is missing after
+	// an upgrade, and the last, which is missing if a leader was lost halfway.
 	for last, read := range map[string]func() ([]*definitionsv1.CustomResourceDefinition, error){
 		"volumesnapshots." + snapshotv1.GroupName: snapshotapi.Definitions, "listenersets." + gw.GroupName: gatewayapi.Definitions,
+		"backendtlspolicies." + gw.GroupName: gatewayapi.Definitions,
 	} {
 		crds := client.ApiextensionsV1().CustomResourceDefinitions()
 		_, err := crds.Get(ctx, last, metav1.GetOptions{})
