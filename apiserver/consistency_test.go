@@ -52,7 +52,11 @@ func TestConsistency(t *testing.T) {
 			running.Go(func() { w.run(ctx) })
 		}
 	}
-	f.faults(*faultTime)
+	for range 8 { // a busy machine gets little done in that time
+		if f.faults(*faultTime); f.relisted.Load() && provesSomething(history.counts()) {
+			break
+		}
+	}
 	stop()
 	running.Wait()
 	f.check(t, history)
@@ -64,6 +68,8 @@ type flock struct {
 	t     *testing.T
 	names []string
 	raft  *rafttest.Cluster
+
+	relisted atomic.Bool // by an observer
 
 	mu   sync.Mutex
 	apis map[string]*member
@@ -352,13 +358,25 @@ func apply(now string, s step, o outcome) (bool, any) {
 	return o.result == result || s.verb == "update" && result == "absent" && o.result == "conflict", next
 }
 
-func (f *flock) check(t *testing.T, h *history) {
+// counts are by verb and result.
+func (h *history) counts() map[string]int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	counts := map[string]int{}
 	for _, op := range h.ops {
 		counts[op.Input.(step).verb+" "+op.Output.(outcome).result]++
 	}
+	return counts
+}
+
+func provesSomething(counts map[string]int) bool {
+	return counts["get ok"] >= 50 && counts["update ok"] >= 10 && counts["create ok"] >= 20
+}
+
+func (f *flock) check(t *testing.T, h *history) {
+	counts := h.counts()
 	t.Logf("%d operations: %v", len(h.ops), counts)
-	if counts["get ok"] < 50 || counts["update ok"] < 10 || counts["create ok"] < 10 {
+	if !provesSomething(counts) {
 		t.Error("hardly anything was done, so that this proves nothing")
 	}
 	result, info := porcupine.CheckOperationsVerbose(model(), h.ops, time.Minute)

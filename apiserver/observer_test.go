@@ -60,7 +60,9 @@ func (o *observer) run(ctx context.Context) {
 			}
 			rv := revision(list.ResourceVersion)
 			now = &sight{from: rv, last: rv}
-			o.runs = append(o.runs, now)
+			if o.runs = append(o.runs, now); len(o.runs) > 1 {
+				o.flock.relisted.Store(true)
+			}
 		}
 		if !now.watch(ctx, maps) {
 			now = nil
