@@ -10,8 +10,10 @@ results=${1:-bin/tests}
 failed=("$results"/*.failed)
 for mark in "${failed[@]}"; do
   bin/gotestsum --format none --hide-summary=skipped --raw-command -- cat "${mark%.failed}.json" |
-    awk 'function flush() { for (i = n > 12 ? n - 12 : 0; i < n; i++) print substr(line[i], 1, 240); n = 0 }
-         /^=== / { flush(); print; next } NF { line[n++] = $0 } END { flush() }'
+    awk 'function flush() { for (i = n > 40 ? n - 40 : 0; i < n; i++) print substr(line[i], 1, 240); n = shown = 0 }
+         /^=== / { flush(); print; next }
+         !/^        / { shown = 0 } # of a long message only the beginning: a dump of events would push out the failure
+         NF && shown++ < 8 { line[n++] = $0 } END { flush() }'
 done
 for list in "$results"/*.again; do
   sed "s/^/=== needed a second try, in $(basename "$list" .again): /" "$list"
