@@ -283,7 +283,11 @@ func TestNothingIsWrittenAtRest(t *testing.T) {
 
 // Whatever machines do, a problem that lasts has one beginning, and in the end all agree on what is wrong.
 func TestWalk(t *testing.T) {
-	for seed := range uint64(60) {
+	seeds := uint64(60)
+	if testing.Short() {
+		seeds = 15
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				rng := rand.New(rand.NewPCG(seed, 0))
