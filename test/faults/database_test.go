@@ -191,9 +191,10 @@ func TestDatabaseSurvivesItsMachine(t *testing.T) {
 	}
 	// The host may have booted another system, with its own version of the clients.
 	programs := strings.TrimSpace(shared.Must(t, stays, "sh", "-c", "dirname /usr/lib/postgresql/*/bin/psql | tail -n 1"))
-	// psql gives up after 2 s without an answer.
+	// psql gives up after 2 s without a packet. Without keepalives it would wait for ever if the cut came between the
+	// TCP acknowledgement of a statement and its result.
 	psql := []string{filepath.Join(programs, "psql"), "--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--set=ON_ERROR_STOP=1",
-		"user=postgres connect_timeout=2 tcp_user_timeout=2000 host=" + service.Spec.ClusterIP}
+		"user=postgres connect_timeout=2 tcp_user_timeout=2000 keepalives_idle=1 keepalives_interval=1 host=" + service.Spec.ClusterIP}
 	query := func(sql string) (out string) {
 		t.Helper()
 		eventually(t, patience, func() (err error) {
