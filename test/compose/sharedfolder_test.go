@@ -59,7 +59,6 @@ func TestSharedFolder(t *testing.T) {
 
 // The project with the outermost directory may come last: the folders of the others become parts of it.
 func TestSharedFolderInAnyOrder(t *testing.T) {
-	labtest.Soak(t)
 	t.Parallel()
 	const service = `{image: "localhost/busybox:1", command: [sleep, infinity], stop_grace_period: 0s, restart: always, volumes: [%q]}`
 	outer := newProject(t, "library", map[string]string{

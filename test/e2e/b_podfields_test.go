@@ -10,8 +10,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-
-	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // fields is one pod with as many fields of security and configuration as fit together.
@@ -364,7 +362,6 @@ spec:
 `
 
 func TestPodFieldsRestartAll(t *testing.T) {
-	labtest.Soak(t)
 	t.Parallel()
 	file := manifest(t, again)
 	shared.Sh(t, "h1", "rookery apply -f "+file)
