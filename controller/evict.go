@@ -45,38 +45,34 @@ func (r reachableNodes) Get(name string) (*corev1.Node, error) {
 	return node, err
 }
 
-// evict deletes the pods of a lost node that tolerate that no longer, and then gives them up.
-func (h *health) evict(ctx context.Context, node *corev1.Node, pods []*corev1.Pod) (err error) {
-	for _, pod := range pods {
-		at, ever := evictedAt(pod, node)
-		if owner := metav1.GetControllerOfNoCopy(pod); owner != nil && owner.Kind == "DaemonSet" && pod.DeletionTimestamp != nil {
-			at, ever = time.Time{}, true // it is never evicted, and has no successor that could run beside it
-		}
-		if !ever || givenUp(pod) {
-			continue
-		}
-		late := evictLate
-		if pod.DeletionTimestamp == nil {
-			late = cmp.Or(h.dropped[node.Name], late)
-		}
-		if in := time.Until(at.Add(late)); in > 0 {
-			if in <= tick {
-				time.AfterFunc(in, h.wake.wake)
-			}
-			continue
-		}
-		if pod.DeletionTimestamp != nil {
-			err = errors.Join(err, h.setLost(ctx, pod, corev1.ConditionTrue,
-				"Its peer is unreachable, and cannot confirm that the pod has stopped."))
-			continue
-		}
-		if failed := h.disrupt(ctx, h.events, pod); failed == nil {
-			time.AfterFunc(evictLate, h.wake.wake) // to give it up, which frees its quota
-		} else if !stale(failed) {
-			err = errors.Join(err, fmt.Errorf("evict pod %s/%s: %w", pod.Namespace, pod.Name, failed))
-		}
+// evict deletes a pod of a lost node if it tolerates that no longer, and then gives it up.
+func (h *health) evict(ctx context.Context, node *corev1.Node, pod *corev1.Pod) error {
+	at, ever := evictedAt(pod, node)
+	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil && owner.Kind == "DaemonSet" && pod.DeletionTimestamp != nil {
+		at, ever = time.Time{}, true // it is never evicted, and has no successor that could run beside it
 	}
-	return err
+	if !ever || givenUp(pod) {
+		return nil
+	}
+	late := evictLate
+	if pod.DeletionTimestamp == nil {
+		late = cmp.Or(h.dropped[node.Name], late)
+	}
+	if in := time.Until(at.Add(late)); in > 0 {
+		if in <= tick {
+			time.AfterFunc(in, h.wake.wake)
+		}
+		return nil
+	}
+	if pod.DeletionTimestamp != nil {
+		return h.setLost(ctx, pod, corev1.ConditionTrue, "Its peer is unreachable, and cannot confirm that the pod has stopped.")
+	}
+	if err := h.disrupt(ctx, h.events, pod); err == nil {
+		time.AfterFunc(evictLate, h.wake.wake) // to give it up, which frees its quota
+	} else if !stale(err) {
+		return fmt.Errorf("evict pod %s/%s: %w", pod.Namespace, pod.Name, err)
+	}
+	return nil
 }
 
 // disrupt deletes a pod as the taint eviction does.

@@ -14,6 +14,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/util/workqueue"
 )
 
 // health carries out what [decide] says.
@@ -133,7 +134,17 @@ func (h *health) carryOut(ctx context.Context, node *corev1.Node, v verdict) err
 		unready = nil
 	}
 	leaving := slices.DeleteFunc(pods, stays)
-	return errors.Join(err, h.silence(ctx, unready, v.unfit), h.evict(ctx, node, leaving))
+	return errors.Join(err,
+		eachPod(ctx, unready, func(pod *corev1.Pod) error { return h.silence(ctx, pod, v.unfit) }),
+		eachPod(ctx, leaving, func(pod *corev1.Pod) error { return h.evict(ctx, node, pod) }))
+}
+
+// eachPod calls write for several pods at once, so that they share the syncs of the Raft log. One that fails holds up no other.
+func eachPod(ctx context.Context, pods []*corev1.Pod, write func(*corev1.Pod) error) error {
+	const atOnce = 16
+	errs := make([]error, len(pods))
+	workqueue.ParallelizeUntil(ctx, atOnce, len(pods), func(i int) { errs[i] = write(pods[i]) })
+	return errors.Join(errs...)
 }
 
 func (h *health) remove(ctx context.Context, node *corev1.Node) error {
@@ -145,23 +156,20 @@ func (h *health) remove(ctx context.Context, node *corev1.Node) error {
 	return nil
 }
 
-// silence sets the pods of a lost node not Ready, so that their endpoints go at
+// silence sets a pod of a lost node not Ready, so that its endpoints go at
 // once; the agent will say otherwise when it is back.
-func (h *health) silence(ctx context.Context, pods []*corev1.Pod, unfit bool) error {
-	var errs []error
-	for _, pod := range pods {
-		updated := silenced(pod, time.Now())
-		if updated == nil {
-			continue
-		}
-		for i := 0; unfit && i < len(updated.Status.ContainerStatuses); i++ { // a daemon that only restarts adopts these
-			updated.Status.ContainerStatuses[i].Ready = false
-		}
-		if _, err := h.client.CoreV1().Pods(pod.Namespace).UpdateStatus(ctx, updated, metav1.UpdateOptions{}); err != nil && !stale(err) {
-			errs = append(errs, fmt.Errorf("set pod %s/%s not ready: %w", pod.Namespace, pod.Name, err))
-		}
+func (h *health) silence(ctx context.Context, pod *corev1.Pod, unfit bool) error {
+	updated := silenced(pod, time.Now())
+	if updated == nil {
+		return nil
 	}
-	return errors.Join(errs...)
+	for i := 0; unfit && i < len(updated.Status.ContainerStatuses); i++ { // a daemon that only restarts adopts these
+		updated.Status.ContainerStatuses[i].Ready = false
+	}
+	if _, err := h.client.CoreV1().Pods(pod.Namespace).UpdateStatus(ctx, updated, metav1.UpdateOptions{}); err != nil && !stale(err) {
+		return fmt.Errorf("set pod %s/%s not ready: %w", pod.Namespace, pod.Name, err)
+	}
+	return nil
 }
 
 // silenced is pod with Ready=False; nil if it is not Ready anyway.
