@@ -25,7 +25,12 @@ type account struct {
 
 func openAccount(t *testing.T, c *labtest.Cluster, namespace string) *account {
 	t.Helper()
-	a := &account{c: c, Ledger: ledger.Ledger{Namespace: namespace, Class: "replicated", Dir: t.TempDir()}}
+	return openAccountIn(t, c, namespace, "replicated")
+}
+
+func openAccountIn(t *testing.T, c *labtest.Cluster, namespace, class string) *account {
+	t.Helper()
+	a := &account{c: c, Ledger: ledger.Ledger{Namespace: namespace, Class: class, Dir: t.TempDir()}}
 	c.Apply(t, "h1", a.Manifest())
 	a.writes(t, "")
 	a.copied(t)
