@@ -26,10 +26,9 @@ RACE       := ./node/... ./raftstore/... ./alert ./apiserver/internal/direct ./c
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
-# release is last, and so ends alone: the earlier program gives a restarting peer only the 10 s of its lease.
 SHORT_LABS := compose faults e2e volumes delivery engine pools halfdead restore manual witness restarts baddays hidden families pressure problems release
 SOAK_LABS  := gateway operators devices nas packages
-LABS        = $(addprefix ./test/,$(SHORT_LABS) $(if $(SHORT),,$(SOAK_LABS)))
+LABS        = $(addprefix ./test/,$(filter-out $(APART),$(SHORT_LABS)) $(if $(SHORT),,$(SOAK_LABS)))
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
@@ -55,7 +54,7 @@ KILLS      ?= 200
 # Where make check learns of vulnerabilities. Empty: there is no way there.
 VULNDB     ?= https://vuln.go.dev
 
-.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test console-test system-test soak kills month check bench fuzz packages release npm clean
+.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race upgrade-test lab-test console-test system-test soak kills month check bench fuzz packages release npm clean
 
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
@@ -163,8 +162,13 @@ deps-test deps-soak: deps-%:
 deps-go:
 	@command -v go >/dev/null || { echo "there is no Go on PATH: run \`sudo make deps\`" >&2; exit 1; }
 
-test: deps-test build in-process lab-test console-test system-test
+test: APART := release
+test: deps-test build upgrade-test in-process lab-test console-test system-test
 	@test/recap.sh
+
+# No other lab runs beside this one: the earlier program gives a restarting peer only the 10 s of its lease.
+upgrade-test: build
+	$(MAKE) -o build lab-test LABS=./test/release TIER=upgrade
 
 # Where one of them waits the other works.
 in-process: deps-go bin/gotestsum
@@ -280,7 +284,7 @@ bin/rookery-%: | deps-go
 # RUN=TestName runs that test alone; with ROOKERY_LAB_SYSTEM=debian13 or podman6 the peers boot that system.
 lab-test: build bin/gotestsum $(RELEASE) $(HELMS) $(GATEWAY) $(OPERATORS) $(DEVICES) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
 	packages='$(LABS)'; [ -z '$(RUN)' ] || packages=$$(grep -rlE 'func ($(RUN))\(' $(LABS) | xargs -r dirname | sort -u | sed 's,^test,./test,'); \
-	test/run.sh labs$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
+	test/run.sh $(or $(TIER),labs)$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
 
 # The web console in Chromium. It takes two cores, so no other lab runs beside it. WALKS=logs runs the walks that match.
 console-test: build bin/gotestsum console/node_modules/.package-lock.json
