@@ -53,7 +53,7 @@ func (p poolQuota) Validate(ctx context.Context, a admission.Attributes, _ admis
 	}
 	class, err := p.client.StorageV1().VolumeAttributesClasses().Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return nil // the claim waits for an administrator to create it
+		return p.checkMissing(ctx, a, name)
 	} else if err != nil {
 		return fmt.Errorf("get the VolumeAttributesClass %s: %w", name, err)
 	}
@@ -65,7 +65,8 @@ func (p poolQuota) check(ctx context.Context, a admission.Attributes, claim *cor
 	if pool == "" {
 		return nil
 	}
-	classes, err := p.limitedClasses(ctx, a.GetNamespace(), pool)
+	limited, err := p.limitedClasses(ctx, a.GetNamespace())
+	classes := limited[pool]
 	if err != nil || len(classes) == 0 || slices.Contains(classes, helper.GetPersistentVolumeClaimClass(claim)) {
 		return err
 	}
@@ -73,8 +74,18 @@ func (p poolQuota) check(ctx context.Context, a admission.Attributes, claim *cor
 		"give the claim the StorageClass %s instead of %s", pool, strings.Join(classes, " or "), means))
 }
 
-// limitedClasses are the StorageClasses of a pool that a quota of the namespace names.
-func (p poolQuota) limitedClasses(ctx context.Context, namespace, pool string) (names []string, _ error) {
+// checkMissing refuses a VolumeAttributesClass that does not exist, if it could come to name a pool with a quota.
+func (p poolQuota) checkMissing(ctx context.Context, a admission.Attributes, name string) error {
+	limited, err := p.limitedClasses(ctx, a.GetNamespace())
+	if err != nil || len(limited) == 0 {
+		return err
+	}
+	return admission.NewForbidden(a, fmt.Errorf("there is no VolumeAttributesClass %s, and a ResourceQuota limits "+
+		"this namespace's use of pools: have an administrator create the class first", name))
+}
+
+// limitedClasses are, by pool, the StorageClasses that a quota of the namespace names.
+func (p poolQuota) limitedClasses(ctx context.Context, namespace string) (map[string][]string, error) {
 	quotas, err := p.client.CoreV1().ResourceQuotas(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list resource quotas: %w", err)
@@ -91,9 +102,10 @@ func (p poolQuota) limitedClasses(ctx context.Context, namespace, pool string) (
 	if err != nil {
 		return nil, fmt.Errorf("list storage classes: %w", err)
 	}
+	names := map[string][]string{}
 	for _, class := range classes.Items {
-		if limited[class.Name] && class.Parameters["pool"] == pool {
-			names = append(names, class.Name)
+		if pool := class.Parameters["pool"]; pool != "" && limited[class.Name] {
+			names[pool] = append(names[pool], class.Name)
 		}
 	}
 	return names, nil

@@ -18,6 +18,7 @@ func TestNamingAPoolDoesNotGetAroundAQuota(t *testing.T) {
 	plugin := poolQuota{client: fake.NewClientset(
 		&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, Parameters: map[string]string{"pool": "ssd"}},
 		&storagev1.VolumeAttributesClass{ObjectMeta: metav1.ObjectMeta{Name: "on-ssd"}, Parameters: map[string]string{"pool": "ssd"}},
+		&storagev1.VolumeAttributesClass{ObjectMeta: metav1.ObjectMeta{Name: "on-big"}, Parameters: map[string]string{"pool": "big"}},
 		&corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: "limited", Name: "q"},
 			Spec: corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{"fast.storageclass.storage.k8s.io/requests.storage": {}}}})}
 	for _, key := range []string{poolKey, preferredPoolKey, "attributes"} {
@@ -40,6 +41,8 @@ func TestNamingAPoolDoesNotGetAroundAQuota(t *testing.T) {
 			"from before":      {"limited", "", around, around, false},
 			"counted":          {"limited", "", claim("fast", "ssd"), nil, false},
 			"another pool":     {"limited", "", claim("replicated", "big"), nil, false},
+			"not there yet":    {"limited", "", claim("replicated", "later"), nil, key == "attributes"},
+			"free to wait":     {"free", "", claim("replicated", "later"), nil, false},
 			"no quota":         {"free", "", around, nil, false},
 			"an administrator": {"limited", user.SystemPrivilegedGroup, around, nil, false},
 		} {
