@@ -240,9 +240,10 @@ func TestAReadOnlyPoolRecovers(t *testing.T) {
 	s.until("h1", sparseness(dir), "sparse")
 	s.must(s.Kill(t.Context(), "h1"))
 	s.until("h1", sparseness(dir), "allocated")
-	s.sh("h1", "cd "+dir+`; sync -f pool; fstrim pool
+	// A trim leaves out the blocks that btrfs has set aside for the next metadata.
+	s.sh("h1", "cd "+dir+`; sync -f pool; fstrim pool; fsfreeze -f pool; trap 'fsfreeze -u pool' EXIT; fallocate --dig-holes pool.img
 		for size in 64M 1M 64K 4K; do while fallocate -l $size filler.$((n += 1)); do :; done; done`)
-	s.until("h1", "cd "+dir+"/pool; mktemp -d ./.XXXXXX && sync -f .", "Read-only file system")
+	s.until("h1", "cd "+dir+"/pool; mktemp -d ./.XXXXXX; sync -f .; findmnt -no FS-OPTIONS . | sed s/^/=/", "=ro,")
 	s.must(s.Start(t.Context(), "h1"))
 	s.until("h1", "rookery status", "it is mounted again by itself")
 	s.sh("h1", "rm "+dir+"/filler.*")
