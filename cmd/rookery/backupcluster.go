@@ -66,9 +66,9 @@ func restoreCluster(c *cobra.Command, o *restoreOptions, file restore.File, out 
 		fmt.Fprint(out, revivedUsers(users))
 		return restoreSite(ctx, o, plan, file, out)
 	}
-	fill := ""
-	if b.Restic != nil && !b.Restic.InState && configured().Backup.Restic == "" && o.restic.passwordFile == "" {
-		fill = " --restic-password-file FILE"
+	fill, err := o.restic.lackingFlag(b, keys)
+	if err != nil {
+		return err
 	}
 	_, err = fmt.Fprintf(out, `  Do all the rest:           %s
 Or go step by step, without the images and the projects' directories:

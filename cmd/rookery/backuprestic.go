@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/backup/rebuild"
 	"github.com/rundigitalplatform/rookery/backup/restic"
+	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -62,6 +65,20 @@ func (o *resticOptions) again() (flags string) {
 		flags += fmt.Sprintf(" --restic-password-file '%s'", o.passwordFile)
 	}
 	return flags
+}
+
+// lackingFlag is what to add to the commands that fill the volumes of a cluster which is restored with these keys.
+// It is empty if they get the repository's password otherwise.
+func (o *resticOptions) lackingFlag(b *backup.Backup, keys []keyring.Key) (string, error) {
+	if b.Restic == nil || b.Restic.InState || configured().Backup.Restic != "" || o.passwordFile != "" {
+		return "", nil
+	}
+	const password = "backup-restic-password-file"
+	all, lacking, err := rebuild.Settings(b, keys)
+	if err != nil || slices.Contains(all, password) && !slices.Contains(lacking, password) {
+		return "", err
+	}
+	return " --restic-password-file FILE", nil
 }
 
 // access is what the flags say of the repository that a backup names.

@@ -53,17 +53,17 @@ func TestVolumesInRestic(t *testing.T) {
 	}
 	l := labtest.Start(t, "restic-new", lab.Options{Peers: 1, Blank: true})
 	restore := "rookery backup restore " + scheduled + " --key-file " + password
-	prints(t, l, restore, 1, "--volumes --restic-password-file FILE")
+	prints(t, l, restore, 1, "--volumes --key-file") // restic's password is among the restored settings
 	if err := l.Form(t.Context(), nil, func(s string) { t.Log("lab:", s) }, true); err != nil {
 		t.Fatal(err)
 	}
 	labtest.Run(t, l, "h1", "rookery -n shop delete pod web --ignore-not-found --force") // nothing would make it again
 	labtest.Run(t, l, "h1", "rookery apply -f "+manifest)
-	out, err := l.Run(t.Context(), "h1", strings.Fields(restore+" --volumes")...)
-	if !strings.Contains(fmt.Sprint(out, err), "or restore with --restic-password-file") {
-		t.Errorf("without the password: %s, %v", out, err)
+	out, err := l.Run(t.Context(), "h1", strings.Fields(restore+" --volumes --restic-password-file "+manifest)...)
+	if !strings.Contains(fmt.Sprint(out, err), "the password is wrong") {
+		t.Errorf("with another password: %s, %v", out, err)
 	}
-	prints(t, l, restore+" --volumes --restic-password-file "+password, 3, "from restic")
+	prints(t, l, restore+" --volumes", 3, "from restic")
 	sameSums(t, l, before)
 }
 
