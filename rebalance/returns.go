@@ -54,11 +54,14 @@ func (l *Leader) nextReturn(c *cluster, free bool) (next *Return, away bool) {
 	for _, claim := range c.Claims {
 		pv, to := c.volume(claim.Spec.VolumeName), folderPeer(claim)
 		node := l.nodes[to]
-		if l.after == 0 || node == nil || pv == nil || volume.Kind(pv) != volume.KindReplicated || volume.Home(pv) == to ||
-			pv.Annotations[folder.MovedFromAnnotation] == to {
+		if l.after == 0 || node == nil || pv == nil || volume.Kind(pv) != volume.KindReplicated || volume.Home(pv) == to {
 			continue
 		}
 		key := claim.Namespace + "/" + claim.Name
+		if pv.Annotations[folder.MovedFromAnnotation] == to {
+			delete(node.returns, key) // the last one has not failed: a user has ended it
+			continue
+		}
 		away, free = true, free && pv.Annotations[volume.TargetAnnotation] != to // one at a time
 		settled := l.lasted(fmt.Sprint("away ", key, " ", volume.Home(pv), " ", node.token), l.after)
 		if settled && l.reached(node.returns[key].next) {

@@ -90,3 +90,16 @@ func TestAReturnIsRetried(t *testing.T) {
 		t.Errorf("after a reboot: at %v", at)
 	}
 }
+
+func TestAMoveByAUserDoesNotDelayTheNextReturn(t *testing.T) {
+	w := failedOver(t)
+	w.leader.Next(w.Facts, State{}, w.now)
+	w.now = w.now.Add(5 * time.Minute)
+	w.leader.Begun(w.leader.Next(w.Facts, State{}, w.now).Return)
+	w.Volumes[0].Annotations[folder.MovedFromAnnotation] = "a"
+	w.leader.Next(w.Facts, State{}, w.now)
+	delete(w.Volumes[0].Annotations, folder.MovedFromAnnotation)
+	if at := w.returns(10*time.Minute, true); len(at) != 1 {
+		t.Errorf("at %v", at)
+	}
+}
