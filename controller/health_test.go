@@ -21,7 +21,7 @@ func TestThePodsOfAFullPeerAreWrittenTogether(t *testing.T) {
 		var written atomic.Int32
 		refused, began := errors.New("refused"), time.Now()
 		err := eachPod(t.Context(), pods, func(pod *corev1.Pod) error {
-			if time.Sleep(100 * time.Millisecond); pod.Name == "0" { // the sync of an SD card
+			if time.Sleep(100 * time.Millisecond); pod.Name == "0" { // a slow write, by the fake clock
 				return refused
 			}
 			written.Add(1)
