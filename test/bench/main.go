@@ -173,6 +173,7 @@ func run(ctx context.Context, args []string) error {
 	}()
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
 	var all []figure
+	var failed error
 	for _, g := range groups() {
 		if !wanted.MatchString(g.name) {
 			continue
@@ -187,7 +188,12 @@ func run(ctx context.Context, args []string) error {
 		}
 		figures, err := g.measure(ctx, b)
 		if err != nil {
-			return fmt.Errorf("%s: %w", g.name, err)
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", g.name, err))
+			if ctx.Err() != nil || g.shared { // what it has left in that lab would distort the next figures
+				break
+			}
+			b.say(fmt.Sprintf("%s has failed: %v", g.name, err))
+			continue
 		}
 		for _, f := range figures {
 			fmt.Fprintf(w, "%s\t%.2f\t%s\t%s\t%s\t%s\n", f.name, f.value, f.unit, f.yardstick, f.bound(), f.verdict())
@@ -197,7 +203,7 @@ func run(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	return missed(all)
+	return errors.Join(failed, missed(all))
 }
 
 // missed names the figures that are over their budgets; nil: none is.
