@@ -31,10 +31,15 @@ func (w *worker) inheritLayer(ctx context.Context, pod *v1.Pod, sandbox *runtime
 
 // tellLayer reports a failure to keep a writable layer. That holds up neither a start nor a removal.
 func (w *worker) tellLayer(err error) {
-	if err != nil && !errors.Is(err, context.Canceled) {
+	switch {
+	case err == nil || errors.Is(err, context.Canceled):
+		return
+	case errors.Is(err, runtime.ErrLogNotKept):
+		w.event(v1.EventTypeWarning, "LogNotKept", "Error: %v", err)
+	default:
 		w.event(v1.EventTypeWarning, "LayerNotKept", "Files outside the volumes are reset to the image's: %v", err)
-		w.a.log.Warn("keep writable layer", "pod", w.name(), "err", err)
 	}
+	w.a.log.Warn("keep writable layer", "pod", w.name(), "err", err)
 }
 
 // sweepLayers removes the writable layers that are outdated.

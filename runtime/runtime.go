@@ -399,7 +399,7 @@ const LogTime = "2006-01-02T15:04:05.000000000Z07:00"
 type LogOptions struct {
 	Follow     bool
 	Timestamps bool      // [LogTime] and a space before each line
-	Since      time.Time // zero: from the beginning
+	Since      time.Time // zero: from the beginning of this run. A time before it includes earlier runs: see [Layers]
 	Tail       *int64    // last lines; nil: all
 }
 

@@ -94,13 +94,18 @@ func (f *follower) open(ctx context.Context, c Container) {
 		o.Tail = new(int64)
 	} else if f.begun {
 		o.Tail = nil
+		if o.Since.Before(time.Now()) {
+			o.Since = time.Time{} // this run only: the earlier ones were read, or not wanted
+		}
 	}
 	f.streams[c.ID], f.last[place] = stream, stream
 	f.readers.Go(func() {
 		defer close(stream.ended)
 		if before != nil { // the API knows no IDs, so that one may have read lines of this run
 			<-before.ended
-			o.Since = before.options.Since
+			if before.options.Since.After(f.options.Since) {
+				o.Since = before.options.Since
+			}
 		}
 		for delay := tick / 2; ; delay = backoff.Next(delay, tick, 10*tick) {
 			err := f.readLog(ctx, c, o)

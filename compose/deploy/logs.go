@@ -12,6 +12,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
 )
 
 // LogOptions say which lines are read, and where they go.
@@ -37,8 +39,11 @@ func (o LogOptions) containers(s *snapshot) []Container {
 	return filter(s.containers(o.Services), func(c Container) bool { return !c.OneOff && (o.Index == 0 || c.Index == o.Index) })
 }
 
-// Logs reads what containers have written since they last started.
+// Logs reads what containers have written in all their runs on their peer.
 func (p *Project) Logs(ctx context.Context, o LogOptions) error {
+	if o.Since.IsZero() {
+		o.Since = time.Unix(0, 0) // without a time, the API gives the last run only
+	}
 	if o.Follow {
 		return p.followLogs(ctx, o, nil)
 	}
@@ -60,8 +65,10 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 			errs = append(errs, err)
 		case c.pod != nil && startError(c.pod, c.Container) != "":
 			p.note(servicePath(c.Service), "has no log, since it could not start: %s", startError(c.pod, c.Container))
+		case c.State == Exited && s.running(c.Service).Annotations[keptlayers.Annotation] != "":
+			p.note(servicePath(c.Service), "is stopped: its log can be read again after `rookery compose start %s`", c.Service)
 		case c.State == Exited:
-			p.note(servicePath(c.Service), "has no log any more: logs are deleted when a pod is stopped or moved")
+			p.note(servicePath(c.Service), "has no log any more: it was deleted with its pod")
 		}
 	}
 	return errors.Join(errs...)

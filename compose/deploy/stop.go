@@ -10,8 +10,8 @@ import (
 )
 
 // Stop stops the containers of these services, or of all: each after those that depend on it. It returns when they have
-// ended. grace, if not nil, shortens the seconds that they have for it. Their pods go, and their logs with them,
-// unless all containers of the service had ended before.
+// ended. grace, if not nil, shortens the seconds that they have for it. Their pods go, unless all containers of the
+// service had ended before.
 func (p *Project) Stop(ctx context.Context, services []string, grace *int64) error {
 	s, err := p.snapshot(ctx)
 	if err != nil {

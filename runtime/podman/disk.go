@@ -61,10 +61,7 @@ func (r *Runtime) filesOf(ctx context.Context, id string) (files, error) {
 		return files{}, errors.New("the storage driver has no separate writable layer for a container: " +
 			"use overlay in storage.conf, or no limits on ephemeral-storage")
 	}
-	at = files{layer: data.GraphDriver.Data["UpperDir"]}
-	if data.HostConfig != nil && data.HostConfig.LogConfig != nil {
-		at.log = data.HostConfig.LogConfig.Path
-	}
+	at = files{layer: data.GraphDriver.Data["UpperDir"], log: data.logPath()}
 	if at.log == "" {
 		return files{}, fmt.Errorf("podman does not say where the log of container %s is", id)
 	}

@@ -20,6 +20,14 @@ type inspection struct {
 	Config *configuration
 }
 
+// logPath is empty if the container has another log driver than ours.
+func (c *inspection) logPath() string {
+	if c.HostConfig == nil || c.HostConfig.LogConfig == nil || c.HostConfig.LogConfig.Type != logDriver {
+		return ""
+	}
+	return c.HostConfig.LogConfig.Path
+}
+
 // configuration is the part of a container's that is of use here. The type of the bindings does not
 // read what Podman 5.0 says: an entrypoint that is a list, and a stop signal with a name.
 type configuration struct {

@@ -23,16 +23,27 @@ var _ runtime.Layers = (*Runtime)(nil)
 // MoveLayer implements runtime.Layers by exchanging the upper directories of the two overlays. Podman has no record of
 // their contents, and that of a new container is empty.
 func (r *Runtime) MoveLayer(ctx context.Context, from, to string) (bool, error) {
-	source, image, err := r.layerOf(ctx, from)
+	source, ended, err := r.layerOf(ctx, from)
 	if errors.Is(err, runtime.ErrNotFound) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
-	target, other, err := r.layerOf(ctx, to)
-	if err != nil || image != other {
+	target, next, err := r.layerOf(ctx, to)
+	if err != nil || ended.Image != next.Image {
 		return false, err
 	}
+	if moved, err := r.exchange(source, target); !moved {
+		return false, err
+	}
+	if err := passLogs(ended, next); err != nil {
+		return true, fmt.Errorf("%w: %w", runtime.ErrLogNotKept, err)
+	}
+	return true, nil
+}
+
+// exchange swaps two directories, unless the source is empty.
+func (r *Runtime) exchange(source, target string) (bool, error) {
 	r.moving.Lock()
 	defer r.moving.Unlock()
 	if has, err := hasEntries(source); !has {
@@ -46,14 +57,14 @@ func (r *Runtime) MoveLayer(ctx context.Context, from, to string) (bool, error) 
 
 // HoldLayer implements runtime.Layers.
 func (r *Runtime) HoldLayer(ctx context.Context, from runtime.Container, more map[string]string) (bool, error) {
-	source, image, err := r.layerOf(ctx, from.ID)
+	source, ended, err := r.layerOf(ctx, from.ID)
 	if err != nil {
 		return false, err
 	}
 	if has, err := hasEntries(source); !has {
 		return false, err
 	}
-	g := holderSpec(r.owner, home{}, image)
+	g := holderSpec(r.owner, home{}, ended.Image)
 	g.Name, g.Labels, g.NetNS.NSMode = "layer."+from.Name, containerLabels(r.owner, "", more), specgen.NoNetwork
 	g.Labels[labelHolder] = r.owner
 	_, err = r.create(ctx, r.engine, g.Name, func(ctx context.Context) (string, error) {
@@ -80,17 +91,17 @@ func (r *Runtime) Holders(ctx context.Context) (holders []runtime.Container, _ e
 	return holders, nil
 }
 
-// layerOf returns a container's upper directory, and the ID of its image.
-func (r *Runtime) layerOf(ctx context.Context, id string) (dir, image string, _ error) {
+// layerOf returns a container's upper directory, and all that Podman says of it.
+func (r *Runtime) layerOf(ctx context.Context, id string) (dir string, _ *inspection, _ error) {
 	c, err := r.inspect(ctx, id)
 	if err != nil {
-		return "", "", fmt.Errorf("inspect container %s: %w", id, err)
+		return "", nil, fmt.Errorf("inspect container %s: %w", id, err)
 	}
 	if c.GraphDriver == nil || c.GraphDriver.Data["UpperDir"] == "" {
-		return "", "", errors.New("the storage driver has no separate writable layer for a container: " +
+		return "", nil, errors.New("the storage driver has no separate writable layer for a container: " +
 			"use overlay in storage.conf")
 	}
-	return c.GraphDriver.Data["UpperDir"], c.Image, nil
+	return c.GraphDriver.Data["UpperDir"], c, nil
 }
 
 // hasEntries is false for a directory that is empty or missing.

@@ -40,6 +40,9 @@ func (r *Runtime) logs(ctx context.Context, containerID string, opts runtime.Log
 		return err
 	}
 	defer reader.end()
+	if err := reader.readEarlier(ctx, data); err != nil {
+		return err
+	}
 	if !opts.Follow {
 		return reader.read(ctx)
 	}
@@ -102,15 +105,16 @@ type logReader struct {
 	file    *os.File // nil: not there yet
 	rest    []byte   // a line without its end
 	partial [2]bool  // stdout's and stderr's last line was a P
+	lacking int64    // lines of the tail that the file did not have
 }
 
 // openLog returns a reader that stands where opts say, and is told of changes with
 // Follow. The caller ends it.
 func openLog(data *inspection, opts runtime.LogOptions, stdout, stderr io.Writer) (*logReader, error) {
-	if data.HostConfig == nil || data.HostConfig.LogConfig == nil || data.HostConfig.LogConfig.Type != logDriver {
+	if data.logPath() == "" {
 		return nil, fmt.Errorf("its log driver is not %s", logDriver)
 	}
-	l := &logReader{path: data.HostConfig.LogConfig.Path, opts: opts, stdout: stdout, stderr: stderr}
+	l := &logReader{path: data.logPath(), opts: opts, stdout: stdout, stderr: stderr}
 	if opts.Follow {
 		if watch, err := watchLog(l.path); err == nil {
 			l.watch = watch
@@ -266,6 +270,14 @@ type logLine struct {
 	text    []byte // without the newline
 }
 
+// stream is 0 for stdout, and 1 for stderr.
+func (l logLine) stream() int {
+	if l.stderr {
+		return 1
+	}
+	return 0
+}
+
 func parseLine(line []byte) (logLine, bool) {
 	fields := bytes.SplitN(bytes.TrimSuffix(line, []byte("\n")), []byte(" "), 4)
 	if len(fields) != 4 {
@@ -308,6 +320,7 @@ func (l *logReader) print(raw []byte) error {
 
 // seekTail stands the reader before the last n lines that the container printed.
 func (l *logReader) seekTail(n int64) error {
+	l.lacking = n
 	if l.file == nil {
 		return nil
 	}
@@ -323,10 +336,7 @@ func (l *logReader) seekTail(n int64) error {
 			return fmt.Errorf("read log: %w", err)
 		}
 		if parsed, ok := parseLine(line); ok {
-			i := 0
-			if parsed.stderr {
-				i = 1
-			}
+			i := parsed.stream()
 			if !inside[i] && n > 0 {
 				if int64(len(starts)) < n {
 					starts = append(starts, offset)
@@ -339,6 +349,7 @@ func (l *logReader) seekTail(n int64) error {
 		}
 		offset += int64(len(line))
 	}
+	l.lacking = max(n-count, 0)
 	if n > 0 && count > 0 {
 		offset = starts[0]
 		if count > n {

@@ -7,7 +7,7 @@ import (
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
-// The service counts its starts in its layer, and crashes at the first. It also deletes the image's tar.
+// The service counts its starts in its layer and its log, and crashes at the first. It also deletes the image's tar.
 func TestRestartsKeepTheLayer(t *testing.T) {
 	labtest.Soak(t)
 	t.Parallel()
@@ -17,7 +17,7 @@ services:
     image: localhost/busybox:1
     init: true
     restart: always
-    command: sh -c 'echo -n x >>/starts; rm /bin/tar && exit 1; touch /run/up; exec sleep infinity'
+    command: sh -c 'echo starting; echo -n x >>/starts; rm /bin/tar && exit 1; touch /run/up; exec sleep infinity'
     tmpfs: /run
 `})
 	for _, step := range []struct{ verbs, starts string }{
@@ -32,6 +32,9 @@ services:
 		if strings.TrimSpace(got) != step.starts {
 			labtest.Lost(t, "after %s the layer has %q, want %q", step.verbs, got, step.starts)
 			return
+		}
+		if log := p.must("logs"); strings.Count(log, "| starting") != len(step.starts) {
+			t.Errorf("after %s the log is %q, want %d starts", step.verbs, log, len(step.starts))
 		}
 	}
 }

@@ -81,9 +81,10 @@ func (c *instance) podPath() string { return "/namespaces/" + c.pod.Namespace + 
 
 func logQuery(r *http.Request, c *instance, since time.Time) (url.Values, error) {
 	query := url.Values{"container": {c.spec.Name}, "timestamps": {"true"}, "follow": {fmt.Sprint(isSet(r, "follow"))}}
-	if !since.IsZero() {
-		query.Set("sinceTime", since.Format(time.RFC3339))
+	if since.IsZero() {
+		since = time.Unix(0, 0).UTC() // without a time, the API gives the last run only
 	}
+	query.Set("sinceTime", since.Format(time.RFC3339))
 	switch tail, err := strconv.Atoi(r.FormValue("tail")); {
 	case !isSet(r, "stdout") && !isSet(r, "stderr"):
 		return nil, fail(http.StatusBadRequest, "choose at least one stream: stdout or stderr")
