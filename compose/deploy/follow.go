@@ -23,8 +23,10 @@ type follower struct {
 	// streams are by the ID of their container.
 	streams map[string]*logStream
 	// last has the latest of these for each container of each pod.
-	last    map[[2]string]*logStream
-	exited  map[string]bool
+	last   map[[2]string]*logStream
+	exited map[string]bool
+	// heard has the names of the containers of which a line was passed on.
+	heard   sync.Map
 	readers sync.WaitGroup
 }
 
@@ -40,6 +42,10 @@ func (p *Project) followLogs(ctx context.Context, o LogOptions, old map[string]b
 	f := &follower{
 		Project: p, options: o, old: old,
 		streams: map[string]*logStream{}, last: map[[2]string]*logStream{}, exited: map[string]bool{},
+	}
+	f.options.Line = func(c Container, at time.Time, text string) {
+		f.heard.LoadOrStore(c.Name, true)
+		o.Line(c, at, text)
 	}
 	defer f.readers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -92,7 +98,7 @@ func (f *follower) open(ctx context.Context, c Container) {
 	o, before := &stream.options, f.last[place]
 	if f.old[c.ID] {
 		o.Tail = new(int64)
-	} else if f.begun {
+	} else if _, heard := f.heard.Load(c.Name); f.begun && (heard || o.Tail != nil) {
 		o.Tail = nil
 		if o.Since.Before(time.Now()) {
 			o.Since = time.Time{} // this run only: the earlier ones were read, or not wanted

@@ -33,24 +33,17 @@ func (r *Runtime) MoveLayer(ctx context.Context, from, to string) (bool, error) 
 	if err != nil || ended.Image != next.Image {
 		return false, err
 	}
-	if moved, err := r.exchange(source, target); !moved {
-		return false, err
-	}
-	if err := passLogs(ended, next); err != nil {
-		return true, fmt.Errorf("%w: %w", runtime.ErrLogNotKept, err)
-	}
-	return true, nil
-}
-
-// exchange swaps two directories, unless the source is empty.
-func (r *Runtime) exchange(source, target string) (bool, error) {
 	r.moving.Lock()
 	defer r.moving.Unlock()
 	if has, err := hasEntries(source); !has {
 		return false, err
 	}
+	logErr := passLogs(ended, next, keptLogs) // first, since nothing is repeated after the exchange
 	if err := unix.Renameat2(unix.AT_FDCWD, source, unix.AT_FDCWD, target, unix.RENAME_EXCHANGE); err != nil {
 		return false, fmt.Errorf("exchange %s and %s: %w", source, target, err)
+	}
+	if logErr != nil {
+		return true, fmt.Errorf("%w: %w", runtime.ErrLogNotKept, logErr)
 	}
 	return true, nil
 }

@@ -13,32 +13,87 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// historyFileSize is where a file of a history is rotated.
-const historyFileSize = 10 << 20
-
-// logHistory is a directory with the logs of a container's earlier runs. It passes on with the writable layer, and
-// Podman removes it with its container. Log shippers do not look there, so they send no line twice.
-type logHistory string
-
-func historyOf(c *inspection) logHistory {
-	return logHistory(filepath.Join(c.StaticDir, "earlier-logs"))
+// historyLimits are sizes in bytes.
+type historyLimits struct {
+	// total is for all files of a history. One run may take half.
+	total int64
+	// A file below small takes the next run too, so that a crash loop makes few files.
+	small int64
 }
 
-// files may be missing.
-func (h logHistory) files() (older, newer string) {
-	return filepath.Join(string(h), "1.log"), filepath.Join(string(h), "0.log")
+var keptLogs = historyLimits{total: 20 << 20, small: 64 << 10}
+
+// historyDir has the logs of a container's earlier runs, in files that never change. It passes on with the writable
+// layer, and Podman removes it with its container. Log shippers do not look there, so they send no line twice.
+func historyDir(c *inspection) string { return filepath.Join(c.StaticDir, "earlier-logs") }
+
+// historyFile is one of these files. The newest has the age 0.
+func historyFile(c *inspection, age int) string {
+	return filepath.Join(historyDir(c), fmt.Sprintf("%04d.log", age))
 }
 
-// passLogs gives a new container the history and the log of one that has ended.
-func passLogs(from, to *inspection) error {
-	if err := os.Rename(string(historyOf(from)), string(historyOf(to))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+// historyOf returns the files of a container's history, newest first.
+func historyOf(c *inspection) (paths []string, _ error) {
+	entries, err := os.ReadDir(historyDir(c))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, entry := range entries {
+		paths = append(paths, filepath.Join(historyDir(c), entry.Name()))
+	}
+	return paths, err
+}
+
+// passLogs gives a new container the history and the log of one that has ended. That one is not changed: it can be
+// read meanwhile, and a call that was interrupted can be repeated.
+func passLogs(from, to *inspection, limits historyLimits) error {
+	history, err := historyOf(from)
+	if err == nil {
+		err = os.RemoveAll(historyDir(to))
+	}
+	if err == nil {
+		err = os.Mkdir(historyDir(to), 0o700)
+	}
+	if err != nil {
 		return err
 	}
-	return historyOf(to).add(from.logPath(), historyFileSize)
+	total, err := sizeOf(from.logPath())
+	if err != nil {
+		return err
+	}
+	total = min(total, limits.total/2)
+	copied := []string{from.logPath()}
+	for i, path := range history {
+		size, err := sizeOf(path)
+		if err != nil {
+			return err
+		}
+		if total += size; total > limits.total {
+			break
+		}
+		if i == 0 && size < limits.small {
+			copied = []string{path, from.logPath()}
+		} else if err := os.Link(path, historyFile(to, i+1)); err != nil {
+			return err
+		}
+	}
+	return joinLogs(historyFile(to, 0), copied, limits.total/2)
 }
 
-// add appends the last limit bytes of a log, if there is one. It rotates the files if the newer would pass the limit.
-func (h logHistory) add(path string, limit int64) error {
+// joinLogs writes the last limit bytes of each log to a new file, and syncs that: the logs are about to be deleted.
+func joinLogs(target string, logs []string, limit int64) error {
+	file, err := os.OpenFile(target, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	for _, log := range logs {
+		err = errors.Join(err, copyEnd(file, log, limit))
+	}
+	return errors.Join(err, file.Sync(), file.Close())
+}
+
+// copyEnd copies the last limit bytes of a log, if there is one.
+func copyEnd(to io.Writer, path string, limit int64) error {
 	size, err := sizeOf(path)
 	if size == 0 {
 		return err
@@ -48,28 +103,12 @@ func (h logHistory) add(path string, limit int64) error {
 		return err
 	}
 	defer log.Close()
-	if err := os.MkdirAll(string(h), 0o700); err != nil {
-		return err
-	}
-	older, newer := h.files()
-	kept, err := sizeOf(newer)
-	if kept > 0 && kept+size > limit {
-		err = os.Rename(newer, older)
-	}
-	if err != nil {
-		return err
-	}
-	file, err := os.OpenFile(newer, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	return errors.Join(copyRun(file, io.NewSectionReader(log, max(size-limit, 0), limit)), file.Close())
+	return copyRun(to, io.NewSectionReader(log, max(size-limit, 0), limit))
 }
 
 // copyRun copies the whole records of a log, and ends the lines that the container left open.
 func copyRun(to io.Writer, log io.Reader) error {
 	in, out := bufio.NewReader(log), bufio.NewWriter(to) // out keeps its first error for Flush
-	out.WriteByte('\n')                                  // a power loss or a full disk may have torn the record before
 	var last [2]logLine
 	for {
 		record, err := in.ReadBytes('\n')
@@ -96,8 +135,11 @@ func (l *logReader) readEarlier(ctx context.Context, c *inspection) error {
 	if l.opts.Since.IsZero() || !l.opts.Since.Before(c.Created) {
 		return nil
 	}
-	older, newer := historyOf(c).files()
-	return l.readBefore(ctx, newer, older)
+	history, err := historyOf(c)
+	if err != nil {
+		return err
+	}
+	return l.readBefore(ctx, history...)
 }
 
 // readBefore prints the files that precede that of l, which are given newest first, as far as its tail lacks lines.

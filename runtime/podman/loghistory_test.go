@@ -1,6 +1,7 @@
 package podman
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -56,7 +57,7 @@ func TestLogsOfEarlierRuns(t *testing.T) {
 		ranAt(t, 30, logRecord(31, "F c\n")+logRecord(32, "F d\n")),
 	}
 	for i, to := range runs[1:] {
-		if err := passLogs(runs[i], to); err != nil {
+		if err := passLogs(runs[i], to, historyLimits{total: keptLogs.total}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -80,23 +81,36 @@ func TestLogsOfEarlierRuns(t *testing.T) {
 	}
 }
 
-func TestAHistoryDropsItsOldestLines(t *testing.T) {
-	c := ranAt(t, 100, "")
-	limit := int64(2*len(logRecord(1, "F a\n")) + 5)
-	for _, step := range []struct{ run, want, tail string }{
-		{"a", "a ", "a "}, {"b", "a b ", "a b "}, {"c", "a b c ", "b c "}, {"defg", "c f g ", "f g "}, {"", "c f g ", "f g "},
+// A run writes one record for each letter. Each passing on is interrupted once, while it copies.
+func TestAHistoryDropsOnlyItsOldestLines(t *testing.T) {
+	record := int64(len(logRecord(1, "F a\n")))
+	limits, ever := historyLimits{total: 4*record + 10, small: 2 * record}, runtime.LogOptions{Since: time.Unix(0, 0)}
+	last := ranAt(t, 100, "")
+	for _, step := range []struct {
+		run, want string
+		files     int
+	}{
+		{"a", "a ", 1}, {"b", "a b ", 1}, {"c", "a b c ", 1}, {"defg", "a b c d e f g ", 2}, {"", "c f g ", 1},
+		{"", "c f g ", 2}, {"h", "c f g h ", 2},
 	} {
 		log := ""
 		for _, letter := range step.run {
 			log += logRecord(1, "F "+string(letter)+"\n")
 		}
-		if err := historyOf(c).add(ranAt(t, 1, log).logPath(), limit); err != nil {
+		next, before := ranAt(t, 100, log), printed(t, last, ever)
+		if err := errors.Join(passLogs(last, next, limits), os.Truncate(historyFile(next, 0), 9), passLogs(last, next, limits)); err != nil {
 			t.Fatal(err)
 		}
-		all := printed(t, c, runtime.LogOptions{Since: time.Unix(0, 0)})
-		tail := printed(t, c, runtime.LogOptions{Since: time.Unix(0, 0), Tail: new(int64(2))})
-		if all != step.want || tail != step.tail {
-			t.Errorf("after %q: got %q and the tail %q, want %q and %q", step.run, all, tail, step.want, step.tail)
+		if got := printed(t, last, ever); got != before {
+			t.Errorf("before %q: the ended container had %q, and now has %q", step.run, before, got)
 		}
+		if err := os.RemoveAll(last.StaticDir); err != nil {
+			t.Fatal(err)
+		}
+		files, err := historyOf(next)
+		if got := printed(t, next, ever); err != nil || got != step.want || len(files) != step.files {
+			t.Errorf("with %q: got %q in %d files (%v), want %q in %d", step.run, got, len(files), err, step.want, step.files)
+		}
+		last = next
 	}
 }
