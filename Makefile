@@ -396,8 +396,8 @@ fuzz: deps-go
 	FUZZ_FOR=$(FOR) go test -vet=off -count=1 -timeout 0 -v -run TestFuzz ./apiserver/apifuzz
 	test/fuzz.sh $(FOR) .
 
-bench: build
-	if grep -qE '$(BENCH)' <<<proxy; then test/bench/tools.sh; fi
+bench: deps-test build
+	if grep -qE '$(BENCH)' <<<$$'proxy\nmount'; then test/bench/tools.sh; fi
 	if grep -qE '$(BENCH)' <<<compose; then $(MAKE) bin/docker-compose bin/systems/debian13; fi
 	if grep -qE '$(BENCH)' <<<trouble; then $(MAKE) bin/systems/docker; fi
 	if grep -qE '$(BENCH)' <<<$$'trouble\ncutoff\nlossy\nbusy'; then $(MAKE) bin/systems/debian13; fi

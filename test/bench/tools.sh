@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
-# Gets what the group "proxy" needs and the machine lacks: wrk, Debian's nginx, which is unpacked into bin/ because installing
-# it would start a server, and conda-forge's Traefik, if there is micromamba. For what cannot be had, the bench prints a row.
+# Gets what the groups "proxy" and "mount" need and the machine lacks: wrk, sshfs, Debian's nginx, which is unpacked into bin/
+# because installing it would start a server, and conda-forge's Traefik, if there is micromamba. The bench names what cannot be had.
 set -uo pipefail
 lacks() { echo "$1 cannot be had: $2" >&2; }
 
-command -v wrk >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends wrk >/dev/null; } ||
-  lacks wrk "put it on PATH"
+for program in wrk sshfs; do
+  command -v $program >/dev/null ||
+    { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $program >/dev/null; } ||
+    lacks $program "put it on PATH"
+done
 
 if [ ! -e bin/nginx ] && ! command -v nginx >/dev/null; then
   scratch=$(mktemp -d)
