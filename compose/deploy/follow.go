@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -59,7 +60,7 @@ func (f *follower) step(ctx context.Context, s *snapshot) (done bool) {
 		f.options.Begin(all)
 	}
 	for _, c := range all {
-		if c.ID == "" || f.old[c.ID] && c.State == Exited && f.streams[c.ID] == nil {
+		if c.ID = c.lastRun(); c.ID == "" || f.old[c.ID] && c.State == Exited && f.streams[c.ID] == nil {
 			continue
 		}
 		if f.streams[c.ID] == nil {
@@ -83,6 +84,24 @@ func (f *follower) step(ctx context.Context, s *snapshot) (done bool) {
 		return true
 	}
 	return false
+}
+
+// lastRun is the ID of the run that the state is about; "" before the first. A pod's status has the next container's ID
+// before that has started.
+func (c Container) lastRun() string {
+	if c.ID == "" {
+		return ""
+	}
+	status := statusOf(c.pod, c.Container)
+	switch end := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated); {
+	case status.State.Running != nil:
+	case end != nil:
+		_, id, _ := strings.Cut(end.ContainerID, "://")
+		return cmp.Or(id, c.ID)
+	case c.State == Created:
+		return ""
+	}
+	return c.ID
 }
 
 // drain waits for the last lines of a container that has ended. Its peer may be gone, so not for ever.

@@ -61,6 +61,8 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 			err = p.readLog(ctx, c, &o)
 		}
 		switch {
+		case apierrors.IsNotFound(err), apierrors.IsInternalError(err) && c.pod.DeletionTimestamp != nil:
+			errs = append(errs, fmt.Errorf("%w; its pod is being removed: try again when the service has restarted", err))
 		case c.ID != "" && !apierrors.IsBadRequest(err):
 			errs = append(errs, err)
 		case c.pod != nil && startError(c.pod, c.Container) != "":
@@ -69,6 +71,8 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 			p.note(servicePath(c.Service), "is stopped: its log can be read again after `rookery compose start %s`", c.Service)
 		case c.State == Exited:
 			p.note(servicePath(c.Service), "has no log any more: it was deleted with its pod")
+		default:
+			p.note(servicePath(c.Service), "%s has not started: `rookery compose logs -f %s` waits for its log", c.Name, c.Service)
 		}
 	}
 	return errors.Join(errs...)
