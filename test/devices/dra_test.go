@@ -115,7 +115,7 @@ func (s site) claimsFailOver() {
 	s.until("h1", "rookery label --overwrite node h3 devices=yes")
 	s.shows("get resourceslices", "h3")
 	s.shows("status", "Nothing is wrong")
-	s.until("h1", "! rookery status | grep 'would not survive'")
+	s.until("h1", "! rookery status | grep 'would not survive the loss'")
 	s.check(s.Crash(s.t.Context(), "h2"))
 	s.claimed("h3")
 	s.check(s.Start(s.t.Context(), "h2"))
