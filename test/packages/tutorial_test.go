@@ -36,7 +36,15 @@ func TestTutorial(t *testing.T) {
 				t.Fatal(err)
 			}
 		case step.Host == manual.LabHost:
-			hosts[strings.TrimPrefix(step.Text, "crash ")].off()
+			switch verb, host, _ := strings.Cut(step.Text, " "); verb {
+			case "crash":
+				hosts[host].off()
+			case "start":
+				hosts[host].on()
+				hosts[host].sh(variables + "rookery up --detach")
+			default:
+				t.Fatalf("this test cannot do `lab %s`", step.Text)
+			}
 		case step.Repeat: // without btrfs, a copy is made every five minutes
 			m.shows(7*time.Minute, variables+here(step.Text), here(strings.Join(step.Expect, "")))
 		default:
