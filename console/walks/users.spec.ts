@@ -44,6 +44,7 @@ test("from the first link to users, roles and devices, on a phone", { tag: "@soa
     const refused = bob.waitForResponse((answer) => answer.status() === 401);
     const response = await route.fetch();
     await refused;
+    await bob.route("**/session", (next) => next.abort(), { times: 2 }); // that has closed the connection
     await route.fulfill({ response });
   }, { times: 1 });
   const changed = bob.waitForResponse("**/session/password");

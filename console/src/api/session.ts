@@ -90,6 +90,11 @@ export async function signIn(shown: string): Promise<void> {
   if (who.kind === "link") {
     return signIn((await read<{ token: string }>("/session", { method: "POST", token: shown })).token);
   }
+  keep(shown, who);
+}
+
+/** Stores a user's token for all tabs, and ends the sessions of the user before. */
+function keep(shown: string, who: User): void {
   const before = stored(), name = JSON.stringify([who.name, who.groups]);
   const kept = before?.holder === name ? before.sessions.filter((earlier) => earlier !== shown) : [];
   const sessions = [...(who.kind === "session" ? [shown] : []), ...kept.filter((t) => !isPast(expiryOf(t)))];
@@ -108,7 +113,9 @@ export async function signInByPassword(
 ) {
   await inTurn(async () => {
     const begun = await read<{ token: string; warning?: string }>("/session/password", { method: "POST", token: null, body });
-    await signIn(begun.token);
+    // The old token is void, and each refusal of it closes the connection. So the new one must not depend on a further request.
+    const same = "newPassword" in body && user.peek();
+    keep(begun.token, same ? { ...same, kind: "session", expires: expiryOf(begun.token) } : await identify(begun.token));
     if (begun.warning) notice.value = { tone: "warn", title: "This device is not remembered", text: begun.warning };
   });
 }
