@@ -28,6 +28,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/moby/locker"
 	"sigs.k8s.io/knftables"
 
 	"github.com/rundigitalplatform/rookery/network/hostports"
@@ -173,8 +174,8 @@ type Network struct {
 	podSection
 	resolvers
 
-	attaching keyedMutex
-	inside    sync.Map // uids that Inside has attached, by uid
+	attaching locker.Locker // by pod UID
+	inside    sync.Map      // uids that Inside has attached, by uid
 }
 
 // tunnels are the ways to the other peers.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
-	"sync"
 
 	"github.com/vishvananda/netlink"
 	corev1 "k8s.io/api/core/v1"
@@ -24,7 +23,8 @@ func (n *Network) Attach(ctx context.Context, uid string, pid int, ports []corev
 	if err := n.wait(ctx); err != nil {
 		return nil, err
 	}
-	defer n.attaching.lock(uid)()
+	n.attaching.Lock(uid)
+	defer n.attaching.Unlock(uid)
 	addrs, err := n.pool.Allocate(uid)
 	if err != nil {
 		return nil, fmt.Errorf("attach pod %s: %w", uid, err)
@@ -55,7 +55,8 @@ func (n *Network) Detach(ctx context.Context, uid string) error {
 	if err := n.wait(ctx); err != nil {
 		return err
 	}
-	defer n.attaching.lock(uid)()
+	n.attaching.Lock(uid)
+	defer n.attaching.Unlock(uid)
 	return n.detach(ctx, uid)
 }
 
@@ -107,38 +108,4 @@ func (n *Network) Reconcile(ctx context.Context, keep func(uid string) bool) err
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// keyedMutex lets calls for one pod wait for each other and for no one else.
-type keyedMutex struct {
-	mu   sync.Mutex
-	held map[string]*heldKey
-}
-
-type heldKey struct {
-	sync.Mutex
-	users int
-}
-
-func (k *keyedMutex) lock(key string) (unlock func()) {
-	k.mu.Lock()
-	if k.held == nil {
-		k.held = map[string]*heldKey{}
-	}
-	h := k.held[key]
-	if h == nil {
-		h = &heldKey{}
-		k.held[key] = h
-	}
-	h.users++
-	k.mu.Unlock()
-	h.Lock()
-	return func() {
-		h.Unlock()
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		if h.users--; h.users == 0 {
-			delete(k.held, key)
-		}
-	}
 }

@@ -107,7 +107,8 @@ func (n *Network) repairPod(uid string) error {
 	} else if err != nil {
 		return fmt.Errorf("find the device of pod %s: %w", uid, err)
 	}
-	defer n.attaching.lock(uid)()
+	n.attaching.Lock(uid)
+	defer n.attaching.Unlock(uid)
 	if addrs, attached := n.pool.All()[uid]; attached {
 		if err := (veth{device: deviceName(uid), addrs: addrs, own: n.Own()}).hostSide(link); err != nil {
 			return fmt.Errorf("configure the device of pod %s: %w", uid, err)

@@ -33,8 +33,8 @@ func (r *Runtime) MoveLayer(ctx context.Context, from, to string) (bool, error) 
 	if err != nil || ended.Image != next.Image {
 		return false, err
 	}
-	r.moving.Lock()
-	defer r.moving.Unlock()
+	r.moving.Lock(source)
+	defer r.moving.Unlock(source)
 	if has, err := hasEntries(source); !has {
 		return false, err
 	}

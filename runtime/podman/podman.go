@@ -24,6 +24,7 @@ import (
 
 	"github.com/containers/podman/v4/libpod/define"
 	"github.com/containers/podman/v4/pkg/bindings/system"
+	"github.com/moby/locker"
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -91,7 +92,7 @@ type Runtime struct {
 
 	handlers *ociHandlers
 	appArmor appArmor
-	moving   sync.Mutex // so that of two containers that ask for one layer, the second learns that it is gone
+	moving   locker.Locker // by layer: of two containers that ask for one, the second learns that it is gone
 
 	mu       sync.Mutex
 	homes    map[string]home           // by sandbox id

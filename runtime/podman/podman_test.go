@@ -55,6 +55,7 @@ func TestConformance(t *testing.T) {
 		})
 	})
 	t.Run("pins", func(t *testing.T) { testPins(t, s) })
+	t.Run("layers", func(t *testing.T) { testOneHeir(pinTest{t, s, newRuntime(t, s.socket, "layers")}) })
 }
 
 // TestPrepareClearsUp starts where a daemon was killed between making the pod that
