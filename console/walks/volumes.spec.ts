@@ -330,8 +330,8 @@ test("promotes the copy of a volume that waits", { tag: ["@fault", "@soak"] }, a
   await lab("crash", "h3");
 
   await admin.goto(`#/app/${namespace}/Deployment/notes`);
-  await expect(admin.getByText("Does not start", { exact: true })).toBeVisible(patient);
-  await expect(admin.getByRole("main")).toContainText("the files of its claim data are on h3, which does not answer");
+  await expect(admin.getByText("Unknown", { exact: true }).first()).toBeVisible(patient); // its pod stays: no other could start
+  await expect(admin.getByRole("main")).toContainText("the files of its claim data are on h3, which does not answer", patient);
   await expect(button(admin, "Undo the update")).toBeHidden();
   await admin.goto(`#/volume/${namespace}/data`);
   await expect(admin.getByRole("alert").filter({ hasText: "its claim disables failover" })).toBeVisible(patient);

@@ -21,7 +21,7 @@ export function Settings() {
   return (
     <>
       <PageHeader title="Site settings">
-        They apply to every machine. <a href="#/volumes/backups">Backups</a> and <a href="#/alerts">alerts</a> have their own pages.
+        <p>They apply to every machine. <a href="#/volumes/backups">Backups</a> and <a href="#/alerts">alerts</a> have their own pages.</p>
       </PageHeader>
       <Await live={usePoll<SiteSettings>(route, 3)}>
         {({ settings, peers }) => (
