@@ -98,7 +98,7 @@ function keep(shown: string, who: User): void {
   const before = stored(), name = JSON.stringify([who.name, who.groups]);
   const kept = before?.holder === name ? before.sessions.filter((earlier) => earlier !== shown) : [];
   const sessions = [...(who.kind === "session" ? [shown] : []), ...kept.filter((t) => !isPast(expiryOf(t)))];
-  const until = Date.now() + longest[who.kind] * 3600 * 1000;
+  const until = Date.now() + (who.kind === "session" ? longest.session : longest.other) * 3600 * 1000;
   localStorage.setItem(key, JSON.stringify({ token: shown, holder: name, sessions, until }));
   batch(() => {
     takeUp();
