@@ -70,6 +70,7 @@ mkdir -p -m 700 "$1/root/.ssh" "$1/etc/containers"
 cp "$3" "$1/root/.ssh/id_ed25519"; cp "$3.pub" "$1/root/.ssh/authorized_keys"
 mkdir -p "$1/etc/systemd/system/rookery.service.d" # its disk is that of whoever runs this, however full
 printf '[Service]\nEnvironment=%s\n' 'ROOKERY_EVICTION_HARD=nodefs.available=1Gi,imagefs.available=1Gi' >"$1/etc/systemd/system/rookery.service.d/disk.conf"
+ln -s /dev/null "$1/etc/systemd/system/run-rpc_pipefs.mount" # nfs-common's, which fails on a kernel without NFS
 chroot "$1" sh -c 'dpkg -i /var/cache/apt/archives/runc*.deb' >/dev/null
 printf '[containers]\ndefault_ulimits = ["nofile=16384:16384", "nproc=32768:32768"]\n[engine]\nruntime = "runc"\n' >"$1/etc/containers/containers.conf"`
 	if out, err := exec.Command("sh", "-ec", script, fresh, m.root, m.name, key).CombinedOutput(); err != nil {
@@ -117,7 +118,7 @@ func (m *machine) on() {
 			return err
 		}
 		m.first = strings.TrimSpace(string(children))
-		state, err := m.try("systemctl is-system-running")
+		state, err := m.try("systemctl is-system-running || systemctl --failed")
 		if strings.TrimSpace(state) != "running" {
 			return fmt.Errorf("%s %w: %s", state, err, out.String())
 		}
