@@ -120,7 +120,7 @@ func (m *machine) on() {
 		m.first = strings.TrimSpace(string(children))
 		state, err := m.try("systemctl is-system-running || systemctl --failed")
 		if strings.TrimSpace(state) != "running" {
-			return fmt.Errorf("%s %w: %s", state, err, out.String())
+			return fmt.Errorf("%s (error: %v): %s", state, err, out.String())
 		}
 		return nil
 	})
