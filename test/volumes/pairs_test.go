@@ -18,6 +18,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
@@ -143,27 +144,30 @@ func (p *pair) state() (s pairState) {
 	return s
 }
 
-// get reads a route of /rookery/v1.
-func (p *pair) get(route string, into any) {
+// get reads a path of the API.
+func (p *pair) get(path string, into any) {
 	p.until(func() error {
 		ctx, cancel := p.briefly()
 		defer cancel()
-		body, err := p.On(p.t, p.present()[0]).Discovery().RESTClient().Get().AbsPath("/rookery/v1", route).DoRaw(ctx)
+		body, err := p.On(p.t, p.present()[0]).Discovery().RESTClient().Get().AbsPath(path).DoRaw(ctx)
 		return cmp.Or(err, json.Unmarshal(body, into))
 	})
 }
 
-// operations are those of this pair.
+// operations are those of this pair. An undo runs from its request on, though it is listed only once it has its lock.
 func (p *pair) operations() (all []operation.Status, running bool) {
-	p.get("storage/tasks", &all)
+	var checkpoints struct{ Items []*checkpoint.Checkpoint }
+	p.get("/apis/rookery.io/v1/checkpoints", &checkpoints)
+	p.get("/rookery/v1/storage/tasks", &all)
 	all = slices.DeleteFunc(all, func(op operation.Status) bool { return p.earlier[op.ID] })
-	return all, slices.ContainsFunc(all, func(op operation.Status) bool { return op.Ended == nil })
+	return all, slices.ContainsFunc(checkpoints.Items, (*checkpoint.Checkpoint).Undoing) ||
+		slices.ContainsFunc(all, func(op operation.Status) bool { return op.Ended == nil })
 }
 
 // points are the names of those of a kind, the newest first.
 func (p *pair) points(kind string) (names []string) {
 	var list struct{ Items []struct{ Name, Kind string } }
-	p.get("restore-points", &list)
+	p.get("/rookery/v1/restore-points", &list)
 	for _, point := range list.Items {
 		if point.Kind == kind {
 			names = append(names, point.Name)
@@ -284,7 +288,7 @@ func (p *pair) killLeaderAtEachStep(start pairState) {
 			continue
 		}
 		var status struct{ Leader string }
-		if p.get("status", &status); slices.Contains(p.present(), status.Leader) {
+		if p.get("/rookery/v1/status", &status); slices.Contains(p.present(), status.Leader) {
 			p.say("%s", step)
 			p.takeAway(kill, status.Leader)
 			p.bringBack(status.Leader)
