@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
 	labtest.Soak(t) // the tests of cluster/voters and peer/internal/switchoff
 	shared.Begin(t)
+	discardKept(t)
 	do := func(verb func(context.Context, string) error, hosts ...string) {
 		t.Helper()
 		for _, host := range hosts {
@@ -80,4 +82,17 @@ func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
 	shared.AllReady(t, patience)
 	noVolumes(t, left)
 	shared.Agree(t)
+}
+
+// discardKept deletes what the failovers of earlier tests have set aside, which stays a problem until somebody does.
+func discardKept(t *testing.T) {
+	t.Helper()
+	eventually(t, patience, func() error {
+		kept, err := shared.Kept(t.Context(), "h1", "hello")
+		if err != nil || len(kept) == 0 {
+			return err
+		}
+		_, err = shared.Run(t.Context(), "h1", "rookery", "volumes", "discard", kept[0].ID, "--yes")
+		return cmp.Or(err, fmt.Errorf("kept data is left: %+v", kept))
+	})
 }
