@@ -21,9 +21,6 @@ interface Entry {
   idle?: ReturnType<typeof setTimeout>;
 }
 
-/** How long a value is followed after its last user has gone, so that going back to a page shows it at once. */
-const linger = 20_000;
-
 const entries = new Map<string, Entry>();
 
 // Nothing that one user has read is shown to the next.
@@ -41,8 +38,11 @@ function entryOf(key: string): Entry {
 
 const nothing = {};
 
-/** The value with that key. `follow` must depend on the key alone. A null key asks for nothing. */
-export function useLive<T>(key: string | null, follow: Follower<T>): Live<T> {
+/**
+ * The value with that key. `follow` must depend on the key alone. A null key asks for nothing. The value is followed
+ * for `linger` milliseconds after its last user has gone, so that going back to a page shows it at once.
+ */
+export function useLive<T>(key: string | null, follow: Follower<T>, linger = 20_000): Live<T> {
   const entry = key === null ? null : entryOf(key);
   // At once, or the entry could be given up as idle between this render and its effect.
   useLayoutEffect(() => {
@@ -60,7 +60,7 @@ export function useLive<T>(key: string | null, follow: Follower<T>): Live<T> {
         if (entries.get(key) === entry) entries.delete(key);
       }, linger);
     };
-    // eslint-disable-next-line react-hooks/exhaustive-deps -- the entry stands for key and follow
+    // eslint-disable-next-line react-hooks/exhaustive-deps -- the entry stands for the arguments
   }, [entry]);
   return (entry?.state.value ?? nothing) as Live<T>;
 }

@@ -1,7 +1,7 @@
 // Follows what cannot be watched, such as the routes of /rookery/v1, by asking again.
 
 import { failureOf, read, type Options } from "./client";
-import { failed, useLive, type Live } from "./live";
+import { failed, useLive, type Follower, type Live } from "./live";
 
 const wakeUp = new EventTarget();
 
@@ -18,7 +18,16 @@ export function usePoll<T>(path: string | null, seconds = 5, options: Pick<Optio
 
 /** The same for a value that takes several requests. `get` must depend on the key alone. */
 export function useRepeated<T>(key: string | null, seconds: number, get: (signal: AbortSignal) => Promise<T>) {
-  return useLive<T>(key, async (state, signal) => {
+  return useLive(key, repeat(seconds, get));
+}
+
+/** A value that changes, but is too costly to poll. It is read each time that it comes on screen, and at a refresh. */
+export function useFresh<T>(key: string, get: (signal: AbortSignal) => Promise<T>) {
+  return useLive(key, repeat(3600, get), 0);
+}
+
+function repeat<T>(seconds: number, get: (signal: AbortSignal) => Promise<T>): Follower<T> {
+  return async (state, signal) => {
     while (!signal.aborted) {
       const asked = next(signal); // from now on, so that a refresh during the request counts
       state.value = await get(signal).then(
@@ -28,7 +37,7 @@ export function useRepeated<T>(key: string | null, seconds: number, get: (signal
       const code = state.peek().failure?.code ?? 200;
       await asked.after(code === 0 || code >= 500 ? Math.min(seconds, 3) : seconds);
     }
-  });
+  };
 }
 
 /** The wait for the next request: it ends with a refresh, when the tab is shown again, or after so many seconds. */

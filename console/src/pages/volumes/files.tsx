@@ -5,7 +5,7 @@ import { Fragment } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { ask, failureOf, post } from "../../api/client";
 import type { Claim } from "../../api/kinds";
-import { refresh, useRepeated } from "../../api/poll";
+import { refresh, useFresh } from "../../api/poll";
 import { hold, place } from "../../frame/place";
 import { bytes, byText, count, printable } from "../../model/format";
 import { aliasOf, folderOf, singleFileOf } from "../../model/volumes";
@@ -61,8 +61,8 @@ export function Files({ namespace, claim, object }: { namespace: string; claim: 
 
 function Folder({ at }: { at: FilePath }) {
   const [filter, setFilter] = useState(""), [enough, setEnough] = useState(50_000);
-  // Seldom: each request is in the audit log.
-  const live = useRepeated(`files ${enough} ${routeOf(at)}`, 3600, (signal) => list(at, enough, signal));
+  // Not polled: each request is in the audit log.
+  const live = useFresh(`files ${enough} ${routeOf(at)}`, (signal) => list(at, enough, signal));
   return (
     <Await live={live}>
       {({ items, truncated, next }) => (

@@ -3,7 +3,7 @@
 import { Download, FileText, History, RotateCcw } from "lucide-preact";
 import { post, read, url } from "../../api/client";
 import * as kinds from "../../api/kinds";
-import { refresh, useRepeated } from "../../api/poll";
+import { refresh, useFresh } from "../../api/poll";
 import { useRights } from "../../api/rights";
 import { hold } from "../../frame/place";
 import { bytes, moment } from "../../model/format";
@@ -44,8 +44,8 @@ export function VersionsButton({ at, small }: { at: FilePath; small?: boolean })
 
 function Versions({ at, close }: Closing & { at: FilePath }) {
   const route = `${routeOf(at)}&op=versions`;
-  // Seldom: each answer opens all snapshots.
-  const live = useRepeated(route, 3600, (signal) => read<{ present: Summary; items: Earlier[] }>(route, { signal }));
+  // Not polled: each answer opens all snapshots.
+  const live = useFresh(route, (signal) => read<{ present: Summary; items: Earlier[] }>(route, { signal }));
   return (
     <Dialog title={`Versions of ${titleOf(at)}`} onClose={close}>
       <Await live={live}>
