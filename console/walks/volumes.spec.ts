@@ -74,13 +74,6 @@ async function submit(page: Page, action: string) {
   await expect(dialog(page)).toBeHidden();
 }
 
-/** Goes to a list, of one namespace. */
-async function list(page: Page, namespace: string, route: string) {
-  await page.evaluate((name) => { sessionStorage.setItem("rookery-namespace", name); }, namespace);
-  await page.goto(route);
-  await page.reload();
-}
-
 /** From the volume's page and back: reads the snapshot's note, uploads a file, and edits the note to "tuesday". */
 async function changeFiles(page: Page, namespace: string) {
   const link = (name: string) => page.getByRole("link", { name, exact: true });
@@ -109,6 +102,12 @@ async function changeFiles(page: Page, namespace: string) {
   await page.getByRole("dialog").getByRole("button", { name: "Upload" }).click();
   await expect(page.getByRole("dialog")).toContainText("the volume lacks");
   await button(page, "Cancel").click();
+
+  await link("note").click();
+  await expect(note).toHaveText("monday");
+  await inPod(namespace, "touch /data/new");
+  await page.goBack();
+  await expect(link("new")).toBeVisible(); // the folder is read anew
 
   await link("note").click();
   await note.fill("tuesday");
@@ -147,7 +146,8 @@ asEachRole((role) => {
   test("restores a snapshot, takes that back, grows and deletes the volume", async ({ user, namespace, apply }) => {
     await apply(claim("data") + notes());
     await write(namespace, "monday");
-    await list(user, namespace, "#/volumes");
+    await user.getByLabel("Show namespace").selectOption(namespace);
+    await user.goto("#/volumes");
     const row = user.getByRole("row", { name: /^data / });
     await expect(row).toContainText(/of 32 MiB.*h\d.*h\d\d+ s old.*notes/, patient);
     await accessible(user);

@@ -15,8 +15,8 @@ export function useNamespaceChoice(): boolean {
   const listed = namespaces.join();
   // It does not follow the choice itself: a namespace that the user has just made is chosen before it is listed.
   useEffect(() => {
-    const names = listed.split(",");
-    if (!names.includes(namespace.peek())) choose(everywhere ? "" : names[0] ?? "");
+    const choices = (everywhere ? [""] : []).concat(listed.split(","));
+    if (!choices.includes(namespace.peek())) choose(choices[0] ?? "");
   }, [listed, everywhere, valid]);
   return valid;
 }
