@@ -114,7 +114,7 @@ export async function signInByPassword(
   await inTurn(async () => {
     const begun = await read<{ token: string; warning?: string }>("/session/password", { method: "POST", token: null, body });
     // The old token is void, and each refusal of it closes the connection. So the new one must not depend on a further request.
-    const same = "newPassword" in body && user.peek();
+    const same = "newPassword" in body && localName() === body.name && user.peek();
     keep(begun.token, same ? { ...same, kind: "session", expires: expiryOf(begun.token) } : await identify(begun.token));
     if (begun.warning) notice.value = { tone: "warn", title: "This device is not remembered", text: begun.warning };
   });
