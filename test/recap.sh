@@ -11,7 +11,11 @@ failed=("$results"/*.failed)
 for mark in "${failed[@]}"; do
   bin/gotestsum --format none --hide-summary=skipped --raw-command -- cat "${mark%.failed}.json" |
     awk 'function flush() { for (i = n > 40 ? n - 40 : 0; i < n; i++) print substr(line[i], 1, 240); n = shown = 0 }
-         /^=== / { flush(); print; next }
+         /^=== / { flush(); print; retry = 0; next }
+         / Retry #1 / { retry = 1 } # of a walk, only the error of its first try
+         /^ +[0-9]+(\) \[| failed)/ { retry = 0 }
+         retry || /attachment #|Error Context: |\.png$/ { next }
+         { gsub(/(─)+/, "") }
          !/^        / { shown = 0 } # of a long message only the beginning: a dump of events would push out the failure
          NF && shown++ < 8 { line[n++] = $0 } END { flush() }'
 done
