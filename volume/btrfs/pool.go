@@ -82,8 +82,6 @@ func (p *pool) lock() (unlock func() error, err error) {
 }
 
 // create makes the image. It appears as a whole or not at all.
-//
-// Nodes of 4 KiB instead of 16 halve what an fsync writes. Two copies of the metadata survive a bad block of an SD card.
 func (p *pool) create() error {
 	if err := supported(); err != nil {
 		return err
@@ -105,10 +103,8 @@ func (p *pool) create() error {
 	if err := unix.Fallocate(int(f.Fd()), 0, 0, size); err != nil {
 		return errors.Join(fmt.Errorf("allocate %d MiB for %s: %w", size>>20, half, err), os.Remove(half))
 	}
-	out, err := exec.Command("mkfs.btrfs", "--quiet", "--nodiscard", "--label", "rookery", "--data", "single", "--metadata", "dup",
-		"--nodesize", "4096", "--sectorsize", "4096", half).CombinedOutput()
-	if err != nil {
-		return errors.Join(fmt.Errorf("mkfs.btrfs %s: %w: %s", half, err, out), os.Remove(half))
+	if err := mkfs(half); err != nil {
+		return errors.Join(err, os.Remove(half))
 	}
 	if err := f.Sync(); err != nil {
 		return err
@@ -117,6 +113,22 @@ func (p *pool) create() error {
 		return err
 	}
 	return at(p.dir, (*os.File).Sync)
+}
+
+// mkfs formats a new image. It tries three times: mkfs.btrfs looks at all mounts of the machine, and fails if the loop
+// device of another one is detached meanwhile.
+//
+// Nodes of 4 KiB instead of 16 halve what an fsync writes. Two copies of the metadata survive a bad block of an SD card.
+func mkfs(image string) (err error) {
+	var out []byte
+	for range 3 {
+		out, err = exec.Command("mkfs.btrfs", "--quiet", "--force", "--nodiscard", "--label", "rookery", "--data", "single",
+			"--metadata", "dup", "--nodesize", "4096", "--sectorsize", "4096", image).CombinedOutput()
+		if err == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("mkfs.btrfs %s: %w: %s", image, err, out)
 }
 
 // ErrUnsupported is that this machine cannot make a pool. Nothing was changed.

@@ -456,3 +456,21 @@ func TestSubvolumesOfPods(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// mkfs.btrfs can fail by what happens to other mounts. Here it fails once, after it has written.
+func TestFormattingIsTriedAgain(t *testing.T) {
+	program, err := exec.LookPath("mkfs.btrfs")
+	check(t, err)
+	dir := t.TempDir()
+	script := "#!/bin/sh\n" + program + ` "$@" && test -e "$0.ran" || { touch "$0.ran"; exit 1; }`
+	check(t, os.WriteFile(filepath.Join(dir, "mkfs.btrfs"), []byte(script), 0o755))
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+
+	image := filepath.Join(dir, "image")
+	if err := mkfs(image); err == nil || !strings.Contains(err.Error(), "No such file") {
+		t.Errorf("a lasting failure is reported as %v", err)
+	}
+	check(t, os.Remove(filepath.Join(dir, "mkfs.btrfs.ran")))
+	sh(t, `truncate -s 256M "$0"`, image)
+	check(t, mkfs(image))
+}
