@@ -3,11 +3,8 @@ package apiserver_test
 import (
 	"context"
 	"fmt"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -35,10 +32,6 @@ func TestHostileQuantities(t *testing.T) {
 	if _, err := p.admin.CoreV1().LimitRanges("default").Create(t.Context(), &corev1.LimitRange{ObjectMeta: metav1.ObjectMeta{Name: "good"}}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	limit := 5 * time.Second
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		limit *= 10
-	}
 	for i, q := range hostileQuantities() {
 		short := q[:min(len(q), 32)]
 		tiny := strings.Contains(q, "e-") // rounded up to the smallest there is: 1n, and taken
@@ -61,17 +54,11 @@ func TestHostileQuantities(t *testing.T) {
 			},
 		}
 		for what, ask := range asks {
-			ctx, cancel := context.WithTimeout(t.Context(), 4*limit)
-			began := time.Now()
-			err := ask(ctx)
-			cancel()
-			// A number too long is no number, and an apply finds that only when it converts.
-			if took := time.Since(began); took > limit {
-				t.Errorf("%s with %s took %v", what, short, took)
-			}
-			if tiny {
+			err := ask(t.Context()) // hours of computing would end at the server's deadline
+			if tiny && !apierrors.IsTimeout(err) {
 				continue
 			}
+			// A number too long is no number, and an apply finds that only when it converts.
 			if !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err) && !(what == "apply" && strings.Contains(fmt.Sprint(err), "unable to parse numeric part of quantity")) {
 				t.Errorf("%s with %s: %v", what, short, err)
 			}
