@@ -71,6 +71,10 @@ func (f Found) Volume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageC
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, HomeAnnotation, f.Peer)
 	if pv.Name == f.Name {
 		annotate(&pv.ObjectMeta, FromAnnotation, f.Snapshot)
+		// Until the primary has looked, all copies count as in sync. Theirs may be much older than the data that was found.
+		r := RecordOf(pv, nil)
+		r.Pinned = true
+		_ = WriteRecord(pv, r) // a state has nothing that cannot be encoded
 	} else {
 		delete(pv.Annotations, MadeAnnotation)
 		annotate(&pv.ObjectMeta, SourceAnnotation, f.Name+"/"+f.Snapshot)

@@ -69,3 +69,22 @@ func TestAnnotationsOfClaims(t *testing.T) {
 		}
 	}
 }
+
+// h2 may have kept a much older state, and counts as in sync until h1 has looked.
+func TestKeptDataDoesNotFailOverBeforeItsPrimaryHasLooked(t *testing.T) {
+	found := Found{Name: "data", Peer: "h1", Snapshot: "b", Size: 1}
+	claim, err := found.Claim("default", "data")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pv := found.Volume(claim, nil)
+	pv.Annotations[CopiesAnnotation] = "h2"
+	r := RecordOf(pv, claim)
+	if e := r.Epoch(); !r.Unwatched || e.Number != 1 || e.Primary != "h1" || e.From.Snapshot != "b" {
+		t.Errorf("it begins as %+v", r)
+	}
+	peers := map[string]lifecycle.Peer{"h1": {Dead: true}, "h2": {Alive: true}, "h3": {Alive: true}}
+	if actions := lifecycle.Lead(&lifecycle.View{Records: []lifecycle.Record{r}, Peers: peers}); len(actions) > 0 {
+		t.Errorf("the leader does %+v", actions)
+	}
+}

@@ -49,7 +49,7 @@ type State struct {
 	// the others, by name. That holds from then on, whether it is written or not.
 	Joint map[string]Promotion `json:"joint,omitempty"`
 	// Pinned: the primary may hold no lease, so no copy is promoted by itself. That is so in a cluster of two peers, and
-	// while the claim says to wait. Only the primary takes it away.
+	// while the claim says to wait. A volume that is made of kept data begins so. Only the primary takes it away.
 	Pinned bool `json:"pinned,omitempty"`
 	// Unwatched: the primary may be of a version that does not keep InSync. All copies count as in sync.
 	Unwatched bool `json:"unwatched,omitempty"`
