@@ -41,10 +41,12 @@ func Openable(v *View, name string) error {
 		return errors.New("it is being compared with its copies")
 	case !g.all(p.is(active)) || p.joint[name]:
 		return errors.New("its files are being made ready")
-	case g.any((*Record).manual):
+	case g.all((*Record).manual):
 		return nil
 	case len(g) > 1 && !g.all(func(r *Record) bool { return slices.Equal(r.Group, g.names()) }):
 		return errors.New("it is not recorded yet which volumes are used together")
+	case g.any((*Record).manual): // the others wait with that one, as their group is recorded
+		return nil
 	}
 	return p.recorded(g)
 }
