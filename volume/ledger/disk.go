@@ -141,7 +141,7 @@ func (d Disk) seed(ctx context.Context, a lifecycle.Action, l lifecycle.Local) e
 		return err
 	}
 	return d.Ledger.each(a.Volumes, func(_ int, e *lifecycle.Entry) {
-		e.Head, e.Writable = lifecycle.Position{Snapshot: from.Snapshot}, false
+		e.Head, e.Writable, e.Seed = lifecycle.Position{Snapshot: from.Snapshot}, false, from.Snapshot
 	})
 }
 

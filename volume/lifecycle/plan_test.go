@@ -128,6 +128,40 @@ func TestThePartOfAFillThatDidNotCountIsNotKept(t *testing.T) {
 	only(t, Plan(v), Retire) // it has been the primary since
 }
 
+// h3 had begun to make the volume when the leader gave that to h1.
+func TestASeedThatDidNotCountIsNoCopy(t *testing.T) {
+	for seed, counted := range map[string]bool{"data-a": true, "data-z": false} {
+		v := pair("h3")
+		entry := Entry{Head: Position{Snapshot: seed}, Seed: seed, About: About{Together: "data,log"}}
+		v.Local, v.Now = map[string]Local{"data": {Entry: entry, Snapshots: []string{seed}}}, time.Second
+		discards := slices.ContainsFunc(Plan(v), func(a Action) bool { return a.Kind == Discard })
+		if err := Receivable(v, "data"); discards == counted || (err == nil) != counted {
+			t.Errorf("%s is discarded: %t; it is replaced with %v", seed, discards, err)
+		}
+	}
+}
+
+// The pod holds no lease, and the leader would have the volume that does not say to wait fail over alone.
+func TestAVolumeWaitsWithAnotherOnceThatIsRecorded(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(data, log *Record)
+		opens  bool
+	}{
+		"nothing is recorded":     {func(data, log *Record) { data.Group, log.Group = nil, nil }, false},
+		"only one of the two is":  {func(_, log *Record) { log.Group = nil }, false},
+		"the group is":            {func(_, _ *Record) {}, true},
+		"both claims say to wait": {func(data, log *Record) { data.Group, log.Group, log.Wait = nil, nil, true }, true},
+	} {
+		v := pair("h1")
+		v.Pods = []Pod{{Name: "db", Peer: "h1", Volumes: []string{"data", "log"}}}
+		v.Records[0].Wait = true
+		c.change(&v.Records[0], &v.Records[1])
+		if err := Openable(v, "log"); (err == nil) != c.opens {
+			t.Errorf("%s: it opens with %v", name, err)
+		}
+	}
+}
+
 func TestRestoreKeepsAnUnchangedVolumeWithItsGroup(t *testing.T) {
 	v := pair("h1")
 	for i, back := range []string{"data-a", "log-b"} {

@@ -118,10 +118,13 @@ func (p *planner) leave(g group) bool {
 	return true
 }
 
-// abandoned tells whether all that this peer has of a volume is from a fill that has not counted. No pod has had these
-// files, and they may be a part: kept, they would pass for the volume's last changes.
+// abandoned tells whether all that this peer has of a volume is from a fill or a seed that has not counted. No pod has
+// had this data. Left, it would pass for a copy; kept, for the volume's last changes.
 func (p *planner) abandoned(r *Record) bool {
 	l := p.Local[r.Name]
+	if l.Seed != "" && l.Head == (Position{Snapshot: l.Seed}) && !l.Writable {
+		return !slices.ContainsFunc(r.History, func(e Epoch) bool { return e.From.Snapshot == l.Seed })
+	}
 	return slices.Contains(r.Abandoned, p.Self) && l.Files && l.Head == Position{} && len(l.Snapshots) == 0
 }
 
@@ -161,7 +164,7 @@ func (p *planner) receivable(name string) error {
 		return errors.New("the volume is deleted")
 	case r.Primary() == p.Self:
 		return errors.New("this peer is the volume's primary")
-	case l.Files || !r.Frozen && l.Head.Snapshot != "" && !r.Descends(l.Head):
+	case l.Files || p.abandoned(r) || !r.Frozen && l.Head.Snapshot != "" && !r.Descends(l.Head):
 		return errors.New("this peer has not put aside yet what it had of the volume")
 	}
 	return nil

@@ -305,7 +305,7 @@ func (w *world) restore(m *machine, id string) {
 // turnOff is what a person is told to do before a volume without a lease goes on elsewhere.
 func (w *world) turnOff(r Record) {
 	m := w.machine(r.Primary())
-	if (r.Wait || r.Pinned || r.Group != nil) && (w.leader == nil || !w.leader.reaches(m)) {
+	if (r.Wait || r.Pinned || r.Group != nil) && (w.leader == nil || !w.leader.reaches(m)) || (r.Wait || r.Pinned) && m.unfit {
 		m.crash()
 		for _, p := range slices.Concat(m.pods, w.pods) {
 			p.barred, p.evicted = p.barred || p.on == m, p.evicted || p.on == m
