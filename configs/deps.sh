@@ -24,7 +24,7 @@ fi
 # Of use to one test each. As they come they are off, Postgres if no database is made for it. firewalld,
 # which has a test too, is not installed here, since it starts at once and closes the machine.
 extra=()
-for p in ufw postgresql redis-tools swtpm minisign chromium restic rsync bindfs; do
+for p in ufw postgresql redis-tools swtpm minisign chromium restic rsync bindfs xfsprogs; do
   [ -z "${2:-}" ] || installed "$p" || extra+=("$p")
 done
 # For the console's tests and linters. A Node.js that is not Debian's brings its own npm, and conflicts with Debian's.
@@ -37,7 +37,7 @@ if [ ${#extra[@]} -gt 0 ] && [ "$(id -u)" = 0 ]; then
   mkdir -p $settings
   echo 'create_main_cluster = false' >$settings/rookery.conf
   { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${extra[@]}" >/dev/null; } ||
-    echo "${extra[*]} cannot be installed: the test of ufw will be left out, and those of the console, a database, a TPM, restic, folders and shares will fail" >&2
+    echo "${extra[*]} cannot be installed: the tests of ufw and XFS will be left out, and those of the console, a database, a TPM, restic, folders and shares will fail" >&2
   rm $settings/rookery.conf
   rmdir --ignore-fail-on-non-empty --parents $settings
 fi
