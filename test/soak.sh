@@ -22,8 +22,10 @@ for part in "${parts[@]}"; do
   echo "=== soak: $part"
   mkdir -p "$results"
   verdict=failed
+  short=
+  [ "$part" != unit-race ] || short=-short # with the detector, the long simulation of volumes alone takes hours
   # A part that had lost data or panicked before it was stopped does not begin again.
-  if ! grep -qs '"Output":"panic: ' "$results"/*.json && RESULTS=$results make -k "$part" SHORT= 2>&1 | tee "$results/log"; then
+  if ! grep -qs '"Output":"panic: ' "$results"/*.json && RESULTS=$results make -k "$part" SHORT=$short 2>&1 | tee "$results/log"; then
     verdict=passed
   fi
   echo $verdict >"$results/verdict"
