@@ -124,6 +124,11 @@ func id(words ...string) string {
 
 func (d Disk) seed(ctx context.Context, a lifecycle.Action, l lifecycle.Local) error {
 	name, from := a.Volumes[0], a.Source
+	if !l.Files && len(l.Snapshots) == 0 {
+		if err := d.Ledger.each(a.Volumes, func(_ int, e *lifecycle.Entry) { e.Seeded, e.Seed = true, "" }); err != nil {
+			return err
+		}
+	}
 	if from.Name == "" || l.Files {
 		from = lifecycle.Source{Name: name}
 		if err := d.Store.Create(ctx, name, a.Sizes[0]); err != nil {
@@ -171,6 +176,7 @@ func (d Disk) activate(ctx context.Context, a lifecycle.Action, local []lifecycl
 	}
 	return d.Ledger.each(a.Volumes, func(i int, e *lifecycle.Entry) {
 		e.Head, e.Writable = lifecycle.Position{Epoch: a.Epochs[i], Snapshot: local[i].Head.Snapshot}, true
+		e.Seeded, e.Seed = false, ""
 	})
 }
 

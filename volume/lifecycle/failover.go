@@ -41,9 +41,11 @@ func (p *planner) ordered(g group) bool {
 
 // stays is why a group does not leave a primary that is dead; "": it does.
 func (p *planner) stays(g group) string {
-	switch {
-	case g.any(func(r *Record) bool { return r.Wait }):
+	switch waiting := g.only(func(r *Record) bool { return r.Wait }); {
+	case len(waiting) == len(g):
 		return "its claim disables failover (rookery.io/failover: wait)"
+	case len(waiting) > 0:
+		return "the claim " + waiting[0].Claim + " disables failover (rookery.io/failover: wait) for all volumes of its pods"
 	case g.any((*Record).manual) && len(p.Peers) == 2:
 		return "a cluster of two peers without a witness has no automatic failover"
 	case g.any((*Record).manual):

@@ -92,7 +92,7 @@ func (p *planner) leftovers() {
 				oldest = name
 			}
 		case l.Files && l.Writable: // another volume can go on only from a snapshot
-			p.do(Action{Kind: Seal, Volumes: []string{name}, Epochs: []int{l.Head.Epoch}})
+			p.do(Action{Kind: Seal, Volumes: []string{name}, Epochs: []int{l.Head.Epoch}, At: p.Now})
 		}
 	}
 	if oldest != "" {

@@ -94,6 +94,20 @@ func (p *planner) prunedLineage(r *Record) *Lineage {
 	return &Lineage{Heads: held[max(len(held)+1-lineageLength, 0):], Acked: acked}
 }
 
+// provesDescent tells whether only a snapshot would show after a crash that a peer's head is an ancestor. It is the one
+// before the head, whose lineage a routine round does not save, and the peer may have caught up to it meanwhile.
+func (m Memory) provesDescent(l *Lineage, id string) bool {
+	if l == nil || len(l.Heads) < 2 || l.Heads[len(l.Heads)-2] != id {
+		return false
+	}
+	for peer, ack := range m.Acks {
+		if l.Acked[peer] < id && (ack.Head.Snapshot == id || ack.firstOffer <= id && id <= ack.lastOffer) {
+			return true
+		}
+	}
+	return false
+}
+
 // unconfirmed tells whether a peer may have a head, or get it, without this process having its acknowledgement.
 func (m Memory) unconfirmed(id string) bool {
 	for _, ack := range m.Acks {

@@ -118,6 +118,37 @@ func TestThePinStaysUntilThePodsAreLeased(t *testing.T) {
 	}
 }
 
+// The claims have said to wait while the daemon was dead, and its pod has written on.
+func TestThePinStaysUntilTheLagIsKnown(t *testing.T) {
+	v := pair("h1")
+	v.Now, v.PodsUnknown = time.Second, true
+	for i, r := range v.Records {
+		v.Records[i].Pinned, v.Memory[r.Name] = true, &Memory{Began: r.Name + "-b"}
+	}
+	unpins := func(a Action) bool { return a.Kind == Write && !a.Records[0].Pinned }
+	if actions := Plan(v); slices.ContainsFunc(actions, unpins) {
+		t.Errorf("with a copy of any age in sync it does %+v", actions)
+	}
+	v.Now += awaitPods
+	if r := Plan(v)[0].Records[0]; r.Pinned || len(r.InSync) > 0 {
+		t.Errorf("then it writes %+v", r)
+	}
+}
+
+// h2 has returned, and got snapshot 2 while 3 was taken.
+func TestTheSnapshotThatACopyHasCaughtUpToStays(t *testing.T) {
+	for has, stays := range map[string]bool{"1": false, "2": true, "3": false} {
+		v := pair("h1")
+		l := v.Local["data"]
+		l.Head.Snapshot, l.Snapshots = "3", []string{"2", "3"}
+		l.Lineage = &Lineage{Heads: []string{"1", "2", "3"}, Acked: map[string]string{"h1": "2", "h2": "1"}}
+		v.Local["data"], v.Memory["data"].Acks["h2"] = l, Ack{Head: Position{1, has}}
+		if slices.ContainsFunc(Plan(v), func(a Action) bool { return a.Kind == Prune }) == stays {
+			t.Errorf("h2 has %s, and h1 does %+v", has, Plan(v))
+		}
+	}
+}
+
 func TestThePartOfAFillThatDidNotCountIsNotKept(t *testing.T) {
 	v := pair("h3")
 	v.Local = map[string]Local{"data": {Files: true, Entry: Entry{About: About{Together: "data,log"}}}}
@@ -130,13 +161,21 @@ func TestThePartOfAFillThatDidNotCountIsNotKept(t *testing.T) {
 
 // h3 had begun to make the volume when the leader gave that to h1.
 func TestASeedThatDidNotCountIsNoCopy(t *testing.T) {
-	for seed, counted := range map[string]bool{"data-a": true, "data-z": false} {
+	for name, c := range map[string]struct {
+		has  Entry
+		goes bool
+	}{
+		"another one has counted":            {Entry{Seeded: true, Seed: "data-z", Head: Position{Snapshot: "data-z"}}, true},
+		"it was cut off":                     {Entry{Seeded: true}, true},
+		"it has counted":                     {Entry{Seeded: true, Seed: "data-a", Head: Position{Snapshot: "data-a"}}, false},
+		"it is of files that were there":     {Entry{Seed: "data-z", Head: Position{Snapshot: "data-z"}}, false},
+		"an earlier version has sent a copy": {Entry{Seeded: true, Seed: "data-a", Head: Position{Snapshot: "data-z"}}, false},
+	} {
 		v := pair("h3")
-		entry := Entry{Head: Position{Snapshot: seed}, Seed: seed, About: About{Together: "data,log"}}
-		v.Local, v.Now = map[string]Local{"data": {Entry: entry, Snapshots: []string{seed}}}, time.Second
+		v.Local, v.Now = map[string]Local{"data": {Entry: c.has, Snapshots: []string{"data-a", "data-z"}}}, time.Second
 		discards := slices.ContainsFunc(Plan(v), func(a Action) bool { return a.Kind == Discard })
-		if err := Receivable(v, "data"); discards == counted || (err == nil) != counted {
-			t.Errorf("%s is discarded: %t; it is replaced with %v", seed, discards, err)
+		if err := Receivable(v, "data"); discards != c.goes || (err != nil) != c.goes {
+			t.Errorf("%s: it is discarded: %t; a snapshot is received with %v", name, discards, err)
 		}
 	}
 }

@@ -173,6 +173,7 @@ func (p *planner) upkeep(r *Record) {
 			unused = append(unused, id)
 		case id == r.Epoch().From.Snapshot && p.Now-mem.Changed < lastBase:
 		case silent && id <= mem.Began: // a copy may have it from the process before
+		case mem.provesDescent(l.lineage(), id):
 		default:
 			unused = append(unused, id)
 		}

@@ -193,13 +193,15 @@ func (p *planner) tend(g group) {
 				"by itself until it has caught up: `rookery status` says why"}
 		}
 	}
+	// Pods without a lease may have written for any time since these copies were recorded as in sync.
+	unbounded := slices.ContainsFunc(inSync, func(peer string) bool { return p.lag(g, peer) >= p.limit(g) })
 	var changed []Record
 	for _, part := range p.regroup(g) {
 		waits := part.any(func(r *Record) bool { return r.Wait }) // for all: their pod holds no lease
 		for _, r := range part {
 			next := *r
 			next.InSync, next.Stopped = inSync, with(r.Stopped, p.Self, p.Stopping)
-			next.Pinned = waits || p.pinned(g) || r.Pinned && p.Unleased
+			next.Pinned = waits || p.pinned(g) || r.Pinned && (p.Unleased || unbounded)
 			next.Refusing = p.refusing(g, r)
 			next.Unwatched, next.Joint, next.Promote, next.Group = false, nil, "", nil
 			if !p.wanted(g) && len(part) == len(g) && len(among(part.names(), r.Group)) == len(part) {

@@ -122,8 +122,8 @@ func (p *planner) leave(g group) bool {
 // had this data. Left, it would pass for a copy; kept, for the volume's last changes.
 func (p *planner) abandoned(r *Record) bool {
 	l := p.Local[r.Name]
-	if l.Seed != "" && l.Head == (Position{Snapshot: l.Seed}) && !l.Writable {
-		return !slices.ContainsFunc(r.History, func(e Epoch) bool { return e.From.Snapshot == l.Seed })
+	if l.Seeded && l.Head == (Position{Snapshot: l.Seed}) {
+		return l.Seed == "" || !slices.ContainsFunc(r.History, func(e Epoch) bool { return e.From.Snapshot == l.Seed })
 	}
 	return slices.Contains(r.Abandoned, p.Self) && l.Files && l.Head == Position{} && len(l.Snapshots) == 0
 }

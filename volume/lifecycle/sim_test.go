@@ -202,6 +202,7 @@ func (w *world) mend() {
 	}
 	w.pass(3 * time.Second)
 	w.checkKept()
+	w.checkNoFalseAlarm()
 	if off == nil && w.failure == "" && w.seed%4 == 0 {
 		w.checkRest()
 	} else if off == nil && w.failure == "" && w.seed%4 == 1 {

@@ -133,6 +133,23 @@ func (w *world) checkKept() {
 	}
 }
 
+// checkNoFalseAlarm judges that what is listed as a volume's lost writes has some.
+func (w *world) checkNoFalseAlarm() {
+	for _, m := range w.machines {
+		written := map[string]bool{} // by the ID of kept data
+		for name, v := range m.store.volumes {
+			if e := m.saved.Entries[name]; e.Kept != nil && e.Kept.Reason == Diverged {
+				written[e.Kept.ID] = written[e.Kept.ID] || v.snapshots[e.Head.Snapshot] != nil
+			}
+		}
+		for id, is := range written {
+			if !is && !w.anyWiped() {
+				w.fail("%s keeps %s as writes that a volume lacks, and it is empty", m.name, id)
+			}
+		}
+	}
+}
+
 // risks are what status says, by volume.
 func (w *world) risks() map[string]Risk {
 	v, health, all := &View{Records: w.records, Peers: w.peersSeenBy(w.leader)}, map[string]Health{}, map[string]Risk{}

@@ -71,8 +71,10 @@ type Entry struct {
 	Kept     *Kept `json:"kept,omitempty"` // nil: it belongs to a volume that there is
 	// Damaged names, for people, the files that the last scrub has found damaged; "": none.
 	Damaged string `json:"damaged,omitempty"`
-	// Seed is the first snapshot of the volume, if this peer has made it. Another peer's may have counted instead.
-	Seed string `json:"seed,omitempty"`
+	// Seeded: this peer had nothing of the volume when it began to make its first data, and no pod has had that.
+	// Another peer's seed may have counted instead. Seed is the snapshot that it has come to, if any.
+	Seeded bool   `json:"seeded,omitempty"`
+	Seed   string `json:"seed,omitempty"`
 	// Lineage counts only if it ends with Head; it may be nil.
 	Lineage *Lineage `json:"lineage,omitempty"`
 }
