@@ -105,7 +105,9 @@ func (r *Runtime) pin(ctx context.Context, s *runtime.Sandbox, spec runtime.Sand
 	if err == nil {
 		err = p.markReady()
 	}
-	if err != nil {
+	if errors.Is(err, errBadSysctl) {
+		return err
+	} else if err != nil {
 		return fmt.Errorf("%w: %w", errCannotPin, err)
 	}
 	s.Created = pod.Created

@@ -131,6 +131,12 @@ func testSysctls(t pinTest) {
 			t.Errorf("%+v: %v", spec, err)
 		}
 	}
+	for name, value := range map[string]string{"net.core.somaxconn": "many", "net.core.nosuch": "1"} {
+		spec := runtime.SandboxSpec{Name: t.r.owner + "-refused", Sysctls: map[string]string{name: value}}
+		if _, err := t.r.RunSandbox(t.Context(), spec); !errors.Is(err, errBadSysctl) || !strings.Contains(err.Error(), name) {
+			t.Errorf("%s=%s: %v", name, value, err)
+		}
+	}
 	s := t.run(runtime.SandboxSpec{Sysctls: want})
 	defer t.remove(s)
 	c := t.start(s, "a")

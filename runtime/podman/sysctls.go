@@ -1,15 +1,21 @@
 package podman
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/rundigitalplatform/rookery/internal/leaf/thread"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
+
+// errBadSysctl is a failure that an infra container would have too.
+var errBadSysctl = errors.New("the kernel refuses the sysctl")
 
 // checkSysctls refuses a sysctl that would change the host: the kernel has one value of it for the machine, or the
 // sandbox uses the host's namespace for it. The list is that of the OCI runtimes.
@@ -39,7 +45,12 @@ func sysctlPath(name string) string { return "/proc/sys/" + strings.ReplaceAll(n
 // writeSysctls sets what [checkSysctls] has passed, in the namespaces of the calling thread.
 func writeSysctls(all map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if err := os.WriteFile(sysctlPath(name), []byte(all[name]), 0); err != nil {
+		switch err := os.WriteFile(sysctlPath(name), []byte(all[name]), 0); {
+		case errors.Is(err, unix.EINVAL):
+			return fmt.Errorf("%w %s=%q: correct the value", errBadSysctl, name, all[name])
+		case errors.Is(err, unix.ENOENT):
+			return fmt.Errorf("%w %s: a pod has no such setting; correct the name, or set it on the machine", errBadSysctl, name)
+		case err != nil:
 			return fmt.Errorf("set the sysctl %s: %w", name, err)
 		}
 	}
