@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,8 @@ const (
 	errorPatience = 10 * time.Second
 	// fencePatience outlasts the fencing of a lost pod, which frees its replicated volumes.
 	fencePatience = 20 * time.Second
+	// sandboxPatience outlasts five more tries to make a pod's sandbox.
+	sandboxPatience = 45 * time.Second
 	// placePatience outlasts the wait for a volume that moves or fails over, and for the pod that had it.
 	placePatience = 90 * time.Second
 )
@@ -61,6 +64,17 @@ func obstacleOf(pod *v1.Pod, container string) obstacle {
 		return obstacle{text: waiting.Message, patience: errorPatience}
 	}
 	return obstacle{text: waiting.Message}
+}
+
+// eventObstacle reads the last warning of a pod whose status says nothing. The warning outlasts its cause.
+func eventObstacle(pod *v1.Pod, warning v1.Event) obstacle {
+	hasSandbox := slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool {
+		return c.Type == v1.PodReadyToStartContainers && c.Status == v1.ConditionTrue
+	})
+	if warning.Reason == "FailedCreatePodSandBox" && !hasSandbox {
+		return obstacle{text: warning.Message, patience: sandboxPatience}
+	}
+	return obstacle{text: warning.Message}
 }
 
 // placeMessage shortens what the scheduler says of a pod that no peer suits.

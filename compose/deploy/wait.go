@@ -167,7 +167,7 @@ func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ erro
 	if c.State == Created {
 		o := obstacleOf(c.pod, c.Container)
 		if o.text == "" {
-			o.text = t.events[c.pod.UID].Message
+			o = eventObstacle(c.pod, t.events[c.pod.UID])
 		}
 		if o.unplaced && !t.Healthy && w.runsInPart() && time.Since(t.began) > tellAfter {
 			t.warn(servicePath(c.Service), "%s waits, and the other replicas run: %s", c.Name, o.text)

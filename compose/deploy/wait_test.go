@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/test/poll"
@@ -38,6 +39,24 @@ func TestPinnedContainerNamesItsPeer(t *testing.T) {
 	poll.Until(t, patience, "ps names the peer", func() bool {
 		return u.look().containers(nil)[0].Reason == "waits for away, to which it is pinned: see `rookery status`"
 	})
+}
+
+// The warning is still there while a pod that has got its sandbox pulls a large image.
+func TestOnlyAPodWithoutASandboxEndsTheWaitByItsWarning(t *testing.T) {
+	for _, c := range []struct {
+		reason  string
+		sandbox v1.ConditionStatus
+		ends    bool
+	}{
+		{"FailedCreatePodSandBox", v1.ConditionFalse, true},
+		{"FailedCreatePodSandBox", v1.ConditionTrue, false},
+		{"FailedMount", v1.ConditionFalse, false},
+	} {
+		pod := &v1.Pod{Status: v1.PodStatus{Conditions: []v1.PodCondition{{Type: v1.PodReadyToStartContainers, Status: c.sandbox}}}}
+		if o := eventObstacle(pod, v1.Event{Reason: c.reason, Message: "why"}); o.text != "why" || (o.patience > 0) != c.ends {
+			t.Errorf("%+v: %+v", c, o)
+		}
+	}
 }
 
 func TestEditedFilesAreToldOf(t *testing.T) {
