@@ -50,17 +50,28 @@ func (m *Manager) WriteEtc(pod *v1.Pod, e Etc) error {
 	}
 	e.options = options.Resolver
 	files := map[string]string{"hosts": hosts(pod, e), "resolv.conf": resolvConf(pod, e)}
-	if !pod.Spec.HostNetwork {
-		name, err := spec.Nodename(pod, e.ClusterDomain)
-		if err != nil {
-			return err
-		}
-		files["hostname"] = name + "\n"
+	if pod.Spec.HostNetwork || options.HostUTS {
+		err = m.writeMachineName(pod.UID)
+	} else {
+		files["hostname"], err = spec.Nodename(pod, e.ClusterDomain)
+		files["hostname"] += "\n"
+	}
+	if err != nil {
+		return err
 	}
 	if options.DNS != nil {
 		return m.writeEtcOnce(pod.UID, e.Sandbox, files)
 	}
 	return m.writeEtc(pod.UID, files)
+}
+
+// writeMachineName is for a pod in the machine's UTS namespace. Podman would put the container's ID into the file.
+func (m *Manager) writeMachineName(uid types.UID) error {
+	name, err := os.Hostname()
+	if err != nil {
+		return fmt.Errorf("read the machine's name: %w", err)
+	}
+	return m.writeEtc(uid, map[string]string{"hostname": name + "\n"})
 }
 
 // writeEtcOnce leaves the files alone if it has written the same for this sandbox. As in Docker, what a container has

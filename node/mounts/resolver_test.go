@@ -63,3 +63,16 @@ func TestAContainersOwnResolvConfLastsAsLongAsItsSandbox(t *testing.T) {
 		}
 	}
 }
+
+func TestAPodWithTheMachinesNameHasItInItsFile(t *testing.T) {
+	want, err := os.Hostname()
+	must(t, err)
+	for spec, options := range map[string]string{"{hostNetwork: true}": "{}", "{hostname: own}": `{"hostUTS": true}`} {
+		m, pod := New(t.TempDir(), &issuer{}, nil), podOf(t, spec)
+		pod.Annotations = map[string]string{podoptions.Annotation: options}
+		must(t, m.WriteEtc(pod, Etc{}))
+		if got, err := os.ReadFile(m.etcFile(pod.UID, "hostname")); err != nil || string(got) != want+"\n" {
+			t.Errorf("%s with %s has %q (%v)", spec, options, got, err)
+		}
+	}
+}
