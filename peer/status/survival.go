@@ -67,7 +67,8 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 		}
 		p := admin.Problem{ID: "survival", Early: admin.Remark, Patience: rebootTime, LostWith: home}
 		if tie := c.tie(pod, sets[i]); tie != "" {
-			p.Severity, p.What, p.Do = admin.Remark, tie, "unless that is intended, unpin it and use the storage class replicated"
+			p.Severity, p.What = admin.Remark, tie
+			p.Do = "unless that is intended, remove what ties it to " + home + "; its data needs the storage class replicated"
 		} else if device := c.soleDevice(pod); device != "" {
 			p.Severity, p.What = admin.Remark, "no other machine has the device "+device
 			p.Do = "plug a spare into another machine, or move the device there when " + home + " fails"
