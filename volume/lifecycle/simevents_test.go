@@ -269,7 +269,7 @@ func (w *world) useKept() {
 			panic(err)
 		}
 		w.change(name, func(*object) { w.objects[name] = &object{pv: found.Volume(claim, nil), claim: claim} })
-		w.truths[name] = &truth{data: content(m, name)}
+		w.truths[name], w.revived = &truth{data: content(m, name)}, append(w.revived, name)
 		w.deploy(name)
 	case !slices.ContainsFunc(w.records, func(r Record) bool { return r.Restore.Name != "" }):
 		w.restore(m, l.Kept.ID)

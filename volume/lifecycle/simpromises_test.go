@@ -133,12 +133,13 @@ func (w *world) checkKept() {
 	}
 }
 
-// checkNoFalseAlarm judges that what is listed as a volume's lost writes has some.
+// checkNoFalseAlarm judges that what is listed as a volume's lost writes has some. A claim that is made of kept data has
+// no history, so copies from its earlier epochs are kept whatever they have.
 func (w *world) checkNoFalseAlarm() {
 	for _, m := range w.machines {
 		written := map[string]bool{} // by the ID of kept data
 		for name, v := range m.store.volumes {
-			if e := m.saved.Entries[name]; e.Kept != nil && e.Kept.Reason == Diverged {
+			if e := m.saved.Entries[name]; e.Kept != nil && e.Kept.Reason == Diverged && !slices.Contains(w.revived, e.Kept.Of) {
 				written[e.Kept.ID] = written[e.Kept.ID] || v.snapshots[e.Head.Snapshot] != nil
 			}
 		}

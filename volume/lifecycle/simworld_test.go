@@ -43,6 +43,7 @@ type world struct {
 	pods      []*pod
 
 	truths     map[string]*truth // by volume
+	revived    []string          // volumes that were made of kept data
 	losses     []loss
 	ended      []*data // what may be gone
 	discarding bool    // a person does
