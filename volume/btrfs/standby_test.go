@@ -77,7 +77,9 @@ func TestNoSparsePartWithoutAStandby(t *testing.T) {
 }
 
 func TestAStandbyIsReplacedAndDismissed(t *testing.T) {
-	s := standby{command: []string{"/bin/sh", "-c", `echo >>"$0"`}, dir: filepath.Join(t.TempDir(), "runs")}
+	script := filepath.Join(t.TempDir(), "settle") // not the shell itself: BusyBox goes by the name that it is called by
+	check(t, os.WriteFile(script, []byte("#!/bin/sh\necho >>\"$1\"\n"), 0o700))
+	s := standby{command: []string{script}, dir: filepath.Join(t.TempDir(), "runs")}
 	check(t, s.ensure(), s.pipe.Close())
 	s.job.wait()
 	if check(t, s.ensure()); !s.job.running() {
