@@ -26,6 +26,11 @@ func (s *Store) withQuotas(ctx context.Context, set func() error) error {
 		if err := startQuota(f); err != nil {
 			return err
 		}
+		if s.canBeLazy() { // with many files sizes hold only from count to count, and a failover is not to wait for one
+			if many, err := s.wouldStall(); many || err != nil {
+				return err
+			}
+		}
 		for began := time.Now(); time.Since(began) < firstCount && ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
 			if busy, err := counting(f); err != nil || !busy {
 				return errors.Join(err, s.Sync()) // the count is read from the last commit
