@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,7 +79,7 @@ func (w *worker) launchWhole(t task, reason, format string, f func(ctx context.C
 		if ctx.Err() == nil { // otherwise the daemon ends; nothing failed
 			w.event(v1.EventTypeWarning, reason, format, err)
 			w.a.log.Warn("act for pod", "pod", w.name(), "action", t.Kind, "err", err, "retry", delay)
-			if t.Kind == plan.RunSandbox || t.Kind == plan.Attach {
+			if t.Kind == plan.RunSandbox && !errors.Is(err, runtime.ErrBadSysctl) || t.Kind == plan.Attach {
 				w.doubtMachine()
 			}
 		}
@@ -147,6 +148,11 @@ func (w *worker) runSandbox(ctx context.Context) error {
 	}
 	s.Handler, s.SELinux = handler, spec.SandboxLabel(pod, w.a.cfg.Host)
 	sandbox, err := w.a.cfg.Runtime.RunSandbox(ctx, s)
+	w.mu.Lock()
+	if w.setup.refusal = nil; errors.Is(err, runtime.ErrBadSysctl) {
+		w.setup.refusal = cmp.Or(errors.Unwrap(err), err) // without the sandbox's name, which changes with each try
+	}
+	w.mu.Unlock()
 	if errors.Is(err, runtime.ErrNoHandler) {
 		return fmt.Errorf("failed to get sandbox runtime: no runtime for %q is configured: %w", handler, err)
 	}

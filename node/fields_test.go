@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -157,5 +159,37 @@ spec:
 		if n := len(w.sandboxes()); n != 0 {
 			t.Errorf("%d sandboxes", n)
 		}
+	})
+}
+
+type lacksSysctl struct {
+	runtime.Runtime
+	lacks *atomic.Bool
+}
+
+func (r lacksSysctl) RunSandbox(ctx context.Context, s runtime.SandboxSpec) (runtime.Sandbox, error) {
+	if r.lacks.Load() {
+		return runtime.Sandbox{}, fmt.Errorf("run sandbox %s: %w", s.Name, fmt.Errorf("%w net.x", runtime.ErrBadSysctl))
+	}
+	return r.Runtime.RunSandbox(ctx, s)
+}
+
+// The sysctl may come later, with a kernel module.
+func TestASysctlThatTheKernelRefusesIsInTheStatus(t *testing.T) {
+	inWorld(t, func(w *world) {
+		var lacks atomic.Bool
+		lacks.Store(true)
+		w.stop()
+		w.wrap = func(r runtime.Runtime) runtime.Runtime { return lacksSysctl{r, &lacks} }
+		w.start()
+		w.create(`{metadata: {name: a}, spec: {containers: [{name: web, image: "localhost/hello:1"}]}}`)
+		w.sleep(time.Second)
+		want := v1.ContainerStateWaiting{Reason: "CreateContainerConfigError", Message: "the kernel refuses the sysctl net.x"}
+		if got := w.pod("a").Status.ContainerStatuses[0].State.Waiting; got == nil || *got != want {
+			t.Errorf("it waits with %+v", got)
+		}
+		lacks.Store(false)
+		w.sleep(10 * time.Second)
+		w.expect("a", "Running ready=True web:running")
 	})
 }

@@ -83,6 +83,9 @@ func (w *worker) reportContainer(c *v1.Container, now time.Time) status.Containe
 	if at := m.Due(k.Ended, now); restarts && task == nil && now.Before(at) && m.Backoff > 0 {
 		k.Waiting = w.crashLoop(c, m)
 	}
+	if w.setup.refusal != nil && k.Ended == nil {
+		k.Waiting = &v1.ContainerStateWaiting{Reason: "CreateContainerConfigError", Message: w.setup.refusal.Error()}
+	}
 	if !w.ending.halt.Since.IsZero() && k.Ended != nil {
 		k.Waiting = nil
 	}

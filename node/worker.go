@@ -64,6 +64,7 @@ type setup struct {
 	retryAt  time.Time // of the next action for the pod as a whole
 	failures int       // of such actions in a row
 	doubted  bool      // see [worker.doubtMachine]
+	refusal  error     // of the last sandbox, if it is the pod's fault
 
 	doublings int // see startContext
 }

@@ -27,6 +27,8 @@ var (
 	ErrInUse = errors.New("in use")
 	// ErrNoHandler says that the engine knows no OCI runtime of that name.
 	ErrNoHandler = errors.New("no such OCI runtime")
+	// ErrBadSysctl says that the kernel has no sysctl of that name for a sandbox, or does not take the value.
+	ErrBadSysctl = errors.New("the kernel refuses the sysctl")
 	// ErrUnavailable says that the container engine does not answer. Nothing is
 	// known about the state of the call that failed.
 	ErrUnavailable = errors.New("container engine is not available")

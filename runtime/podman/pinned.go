@@ -105,7 +105,7 @@ func (r *Runtime) pin(ctx context.Context, s *runtime.Sandbox, spec runtime.Sand
 	if err == nil {
 		err = p.markReady()
 	}
-	if errors.Is(err, errBadSysctl) {
+	if errors.Is(err, runtime.ErrBadSysctl) { // an infra container would fail too
 		return err
 	} else if err != nil {
 		return fmt.Errorf("%w: %w", errCannotPin, err)

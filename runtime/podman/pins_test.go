@@ -132,9 +132,11 @@ func testSysctls(t pinTest) {
 		}
 	}
 	for name, value := range map[string]string{"net.core.somaxconn": "many", "net.core.nosuch": "1"} {
-		spec := runtime.SandboxSpec{Name: t.r.owner + "-refused", Sysctls: map[string]string{name: value}}
-		if _, err := t.r.RunSandbox(t.Context(), spec); !errors.Is(err, errBadSysctl) || !strings.Contains(err.Error(), name) {
-			t.Errorf("%s=%s: %v", name, value, err)
+		for _, infra := range []bool{false, true} {
+			spec := runtime.SandboxSpec{Name: t.r.owner + "-refused", ShareProcesses: infra, Sysctls: map[string]string{name: value}}
+			if _, err := t.r.RunSandbox(t.Context(), spec); !errors.Is(err, runtime.ErrBadSysctl) || !strings.Contains(err.Error(), name) {
+				t.Errorf("%s=%s, infra container %v: %v", name, value, infra, err)
+			}
 		}
 	}
 	s := t.run(runtime.SandboxSpec{Sysctls: want})

@@ -98,7 +98,13 @@ func (r *Runtime) runSandbox(ctx context.Context, spec runtime.SandboxSpec) (run
 	if err := r.Prepare(ctx); err != nil {
 		return runtime.Sandbox{}, err
 	}
-	return r.runPod(ctx, podSpec(r.owner, spec), spec)
+	s, err := r.runPod(ctx, podSpec(r.owner, spec), spec)
+	if err != nil && len(spec.Sysctls) > 0 { // the OCI runtime gives only a text
+		if refused := trySysctls(spec.Sysctls); errors.Is(refused, runtime.ErrBadSysctl) {
+			err = refused
+		}
+	}
+	return s, err
 }
 
 // runPod creates the pod of a sandbox and makes it run.

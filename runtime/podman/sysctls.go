@@ -14,9 +14,6 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// errBadSysctl is a failure that an infra container would have too.
-var errBadSysctl = errors.New("the kernel refuses the sysctl")
-
 // checkSysctls refuses a sysctl that would change the host: the kernel has one value of it for the machine, or the
 // sandbox uses the host's namespace for it. The list is that of the OCI runtimes.
 func checkSysctls(s runtime.SandboxSpec) error {
@@ -47,14 +44,24 @@ func writeSysctls(all map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		switch err := os.WriteFile(sysctlPath(name), []byte(all[name]), 0); {
 		case errors.Is(err, unix.EINVAL):
-			return fmt.Errorf("%w %s=%q: correct the value", errBadSysctl, name, all[name])
+			return fmt.Errorf("%w %s=%q: correct the value", runtime.ErrBadSysctl, name, all[name])
 		case errors.Is(err, unix.ENOENT):
-			return fmt.Errorf("%w %s: a pod has no such setting; correct the name, or set it on the machine", errBadSysctl, name)
+			return fmt.Errorf("%w %s: a pod has no such setting; correct the name, or set it on the machine", runtime.ErrBadSysctl, name)
 		case err != nil:
 			return fmt.Errorf("set the sysctl %s: %w", name, err)
 		}
 	}
 	return nil
+}
+
+// trySysctls sets what [checkSysctls] has passed, in namespaces that end with the call.
+func trySysctls(all map[string]string) error {
+	return thread.Run(func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS); err != nil {
+			return fmt.Errorf("create namespaces: %w", err)
+		}
+		return writeSysctls(all)
+	})
 }
 
 // pingGroups is in the default_sysctls of every distribution's containers.conf. The kernel's own value is noGroups.
