@@ -214,7 +214,11 @@ const persistent = 3
 // failing is why actions on a volume's data or record keep failing; nil: they do not. Called with mu.
 func (c *Copier) failing(name string) error {
 	for t, f := range c.work.failures {
-		if t.kind != lifecycle.Sync && f.count >= persistent && slices.Contains(f.volumes, name) {
+		switch {
+		case t.kind == lifecycle.Sync || f.count < persistent || !slices.Contains(f.volumes, name):
+		case t.kind == lifecycle.Write:
+			return fmt.Errorf("its state cannot be recorded in the cluster: %w", f.err)
+		default:
 			return fmt.Errorf("%s: %w", t.kind, f.err)
 		}
 	}

@@ -107,9 +107,15 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	if member && (!primary.Alive || g.any((*Record).manual)) {
 		why = p.stays(g)
 	}
+	mayHave := func(peer string) bool { return !slices.Contains(h.Lacking, peer) }
 	outdated := func(peer string) bool { return !g.inSync(peer) || len(h.Newer) > 0 && !slices.Contains(h.Newer, peer) }
 	switch inSync := slices.DeleteFunc(g.copies(), outdated); {
 	case why != "":
+	case len(inSync) == 0 && !primary.Alive && len(r.History) == 1 && !slices.ContainsFunc(r.Copies, mayHave):
+		why, do = "no other peer has a copy yet", "delete the claim; then create it again, or restore it from a backup"
+		if member {
+			do = "bring " + name + " back, and nothing is lost. If it is gone for good, " + do
+		}
 	case len(inSync) == 0 && slices.Contains(r.Stopped, name):
 		why = "it was stopped before its last changes were copied"
 	case len(inSync) == 0:
