@@ -20,8 +20,8 @@ import (
 
 // Handler serves a kubelet's streaming endpoints for the pods of this peer:
 // /containerLogs, /exec, /attach and /portForward; what they use, see [usage.Handler];
-// and what else people ask a kubelet for (kubelet.go). It answers from local knowledge
-// only, on an island too. The caller decides who may use it.
+// what is left of stopped ones (stopped.go); and what else people ask a kubelet for (kubelet.go).
+// It answers from local knowledge only, on an island too. The caller decides who may use it.
 func (a *Agent) Handler() http.Handler {
 	mux := http.NewServeMux()
 	streaming, used := stream.Handler(streams{a}, a.cfg.Runtime, a.log), usage.Handler(a.usage, a.cfg.Name, a.log)
@@ -31,6 +31,7 @@ func (a *Agent) Handler() http.Handler {
 	for _, path := range []string{"/usage/", "/stats/summary", "/metrics/resource", "/metrics/cadvisor"} {
 		mux.Handle(path, used)
 	}
+	a.stopped(mux)
 	a.kubelet(mux)
 	return mux
 }

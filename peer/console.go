@@ -6,6 +6,7 @@ import (
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/peer/internal/stopped"
 	"github.com/rundigitalplatform/rookery/peer/internal/switchoff"
 	"github.com/rundigitalplatform/rookery/peer/internal/users"
 	"github.com/rundigitalplatform/rookery/peer/maintenance"
@@ -28,6 +29,7 @@ func consoleRoutes(p *Peer, own *admin.Server, off switchoff.Site) http.Handler 
 
 	// Compose projects.
 	newErrands(p, as).Register(mux)
+	stopped.Routes{Allowed: as.Allowed, Do: p.remote.Do}.Register(mux)
 
 	// Volumes and backups.
 	p.operations.routes.Register(mux)

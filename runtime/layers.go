@@ -16,7 +16,7 @@ type Layers interface {
 	// The logs of the layer's runs go with it: see [LogOptions].
 	MoveLayer(ctx context.Context, from, to string) (bool, error)
 	// HoldLayer moves the layer of a container, if it has one, to a new holder with these labels: a container that is
-	// in no sandbox and never runs. RemoveContainer removes that.
+	// in no sandbox and never runs. Logs reads all runs of its layer, and RemoveContainer removes it.
 	HoldLayer(ctx context.Context, from Container, labels map[string]string) (bool, error)
 	// Holders lists them.
 	Holders(ctx context.Context) ([]Container, error)

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/volume/transfer"
 )
 
@@ -51,6 +52,7 @@ type Project struct {
 	client  Client
 	api     kubernetes.Interface
 	dynamic dynamic.Interface
+	peer    peerhttp.Client
 	// record is the data of the project's record; nil if the namespace has none.
 	record map[string]string
 	// edited is the version of the stored files that the new ones were made from; nil if they come from a directory.
@@ -72,6 +74,7 @@ func (c Client) connect(name, namespace string) (*Project, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
+	p.peer = peerhttp.At(config.Host, shared)
 	if p.api, err = kubernetes.NewForConfigAndClient(config, shared); err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}

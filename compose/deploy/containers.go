@@ -13,6 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
+	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/published"
 )
@@ -53,6 +54,8 @@ type Container struct {
 	Unreachable bool
 
 	pod *v1.Pod
+	// kept is the pod that it had before `stop`, once that is gone.
+	kept keptlayers.Pod
 	// final: it has exited for good. output is that of the check that made it unhealthy.
 	final  bool
 	output string
@@ -97,7 +100,7 @@ func (w *workload) container(m member, i int) Container {
 		spec = &w.pods[i].Spec
 		c.readPod(w.pods[i])
 	case w.stopped || w.finished:
-		c.State, c.Since = Exited, w.completed
+		c.State, c.Since, c.kept = Exited, w.completed, w.keptPod(i-len(w.pods))
 	}
 	for _, each := range spec.Containers {
 		if each.Name == m.Container {

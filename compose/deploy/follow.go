@@ -60,6 +60,12 @@ func (f *follower) step(ctx context.Context, s *snapshot) (done bool) {
 		f.options.Begin(all)
 	}
 	for _, c := range all {
+		if !f.begun && f.old == nil && c.isKept() {
+			o := f.options
+			if err := f.readLog(ctx, c, &o); err != nil && !notKept(err) {
+				f.warn(servicePath(c.Service), "%v", err)
+			}
+		}
 		if c.ID = c.lastRun(); c.ID == "" || f.old[c.ID] && c.State == Exited && f.streams[c.ID] == nil {
 			continue
 		}

@@ -12,8 +12,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
 )
 
 // LogOptions say which lines are read, and where they go.
@@ -44,12 +42,12 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 	if o.Since.IsZero() {
 		o.Since = time.Unix(0, 0) // without a time, the API gives the last run only
 	}
-	if o.Follow {
-		return p.followLogs(ctx, o, nil)
-	}
-	s, err := p.snapshot(ctx)
+	s, err := p.settled(ctx, o.Services)
 	if err != nil {
 		return err
+	}
+	if o.Follow {
+		return p.followLogs(ctx, o, nil)
 	}
 	if o.Begin != nil {
 		o.Begin(o.containers(s))
@@ -57,18 +55,19 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 	var errs []error
 	for _, c := range o.containers(s) {
 		var err error
-		if c.ID != "" {
+		if c.ID != "" || c.isKept() {
 			err = p.readLog(ctx, c, &o)
 		}
 		switch {
 		case apierrors.IsNotFound(err), apierrors.IsInternalError(err) && c.pod.DeletionTimestamp != nil:
 			errs = append(errs, fmt.Errorf("%w; its pod is being removed: try again when the service has restarted", err))
-		case c.ID != "" && !apierrors.IsBadRequest(err):
+		case c.ID != "" && !apierrors.IsBadRequest(err), c.isKept() && !notKept(err):
 			errs = append(errs, err)
 		case c.pod != nil && startError(c.pod, c.Container) != "":
 			p.note(servicePath(c.Service), "has no log, since it could not start: %s", startError(c.pod, c.Container))
-		case c.State == Exited && s.running(c.Service).Annotations[keptlayers.Annotation] != "":
-			p.note(servicePath(c.Service), "is stopped: its log can be read again after `rookery compose start %s`", c.Service)
+		case c.isKept():
+			p.note(servicePath(c.Service), "is stopped, and %s shows no log of it: one that is left can be read after "+
+				"`rookery compose start %s`", c.kept.Peer, c.Service)
 		case c.State == Exited:
 			p.note(servicePath(c.Service), "has no log any more: it was deleted with its pod")
 		default:
@@ -78,6 +77,13 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 	return errors.Join(errs...)
 }
 
+func (p *Project) openLog(ctx context.Context, c Container, o *v1.PodLogOptions) (io.ReadCloser, error) {
+	if c.isKept() {
+		return p.openKeptLog(ctx, c, o)
+	}
+	return p.api.CoreV1().Pods(p.Namespace).GetLogs(c.Pod, o).Stream(ctx)
+}
+
 // readLog passes on lines, and moves o.Since on so that another call goes on behind the last one.
 func (p *Project) readLog(ctx context.Context, c Container, o *LogOptions) error {
 	options := &v1.PodLogOptions{Container: c.Container, Follow: o.Follow, Timestamps: true, TailLines: o.Tail}
@@ -85,7 +91,7 @@ func (p *Project) readLog(ctx context.Context, c Container, o *LogOptions) error
 	if !since.IsZero() {
 		options.SinceTime = new(metav1.NewTime(since)) // in whole seconds
 	}
-	stream, err := p.api.CoreV1().Pods(p.Namespace).GetLogs(c.Pod, options).Stream(ctx)
+	stream, err := p.openLog(ctx, c, options)
 	if err != nil {
 		return fmt.Errorf("read the log of %s: %w", c.Name, err)
 	}

@@ -135,7 +135,7 @@ func keysOf(all []*workload) (keys []key) {
 
 // keepLayers comes before a workload's pods are taken away, if the next ones are to have their writable layers.
 func (p *Project) keepLayers(ctx context.Context, w *workload) error {
-	pods := keptlayers.List(w.current)
+	pods := keptlayers.List(w.pods[:len(w.current)]) // in the order of their containers' numbers
 	if pods == "" || w.kind != kindDeployment && w.kind != kindDaemonSet {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -13,15 +14,28 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// logs serves /containerLogs with the query of v1.PodLogOptions.
+// Log answers as /containerLogs does, with the log of a container that is in no pod.
+func Log(w http.ResponseWriter, r *http.Request, rt runtime.Runtime, id string, log *slog.Logger) {
+	s := &server{runtime: rt, log: log}
+	s.sendLog(w, r, func() (Container, error) { return Container{ID: id}, nil })
+}
+
+// logs serves /containerLogs.
 func (s *server) logs(w http.ResponseWriter, r *http.Request) {
+	s.sendLog(w, r, func() (Container, error) {
+		return s.pods.Container(r.PathValue("namespace"), r.PathValue("pod"), r.PathValue("container"), r.URL.Query().Get("previous") == "true")
+	})
+}
+
+// sendLog answers a request that has the query of v1.PodLogOptions.
+func (s *server) sendLog(w http.ResponseWriter, r *http.Request, find func() (Container, error)) {
 	q := r.URL.Query()
 	opts, limit, err := logOptions(q, time.Now())
 	if err != nil {
 		s.fail(w, &Error{http.StatusBadRequest, err.Error()})
 		return
 	}
-	c, err := s.pods.Container(r.PathValue("namespace"), r.PathValue("pod"), r.PathValue("container"), q.Get("previous") == "true")
+	c, err := find()
 	if err != nil {
 		s.fail(w, err)
 		return

@@ -20,6 +20,8 @@ func consoleRoutes() []route {
 		// Compose projects.
 		{"POST " + inNamespace + "compose/{verb}", users, audited},
 		{"POST " + inNamespace + "sources", users, audited},
+		{"GET " + inNamespace + "stopped/{peer}/{uid}/{container}", users, quiet},
+		{"GET " + inNamespace + "stopped/{peer}/{uid}/{container}/log", users, audited},
 
 		// Volumes and backups.
 		{"POST " + inNamespace + "volumes/{claim}/move", users, audited},

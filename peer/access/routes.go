@@ -29,7 +29,7 @@ type route struct {
 
 // onlyLooks tells a request that changes nothing, and gets no secrets and no data but logs.
 func (rt route) onlyLooks(r *http.Request) bool {
-	return r.Method == http.MethodGet && (!rt.audited || strings.HasSuffix(rt.pattern, "/crashes"))
+	return r.Method == http.MethodGet && (!rt.audited || strings.HasSuffix(rt.pattern, "/crashes") || strings.HasSuffix(rt.pattern, "/log"))
 }
 
 const (

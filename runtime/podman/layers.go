@@ -84,6 +84,11 @@ func (r *Runtime) Holders(ctx context.Context) (holders []runtime.Container, _ e
 	return holders, nil
 }
 
+// holdsLayer tells a holder from a container of a pod.
+func (c *inspection) holdsLayer() bool {
+	return c.Pod == "" && c.Config != nil && c.Config.Labels[labelHolder] != ""
+}
+
 // layerOf returns a container's upper directory, and all that Podman says of it.
 func (r *Runtime) layerOf(ctx context.Context, id string) (dir string, _ *inspection, _ error) {
 	c, err := r.inspect(ctx, id)

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -139,6 +141,16 @@ func (l *logReader) readEarlier(ctx context.Context, c *inspection) error {
 	if err != nil {
 		return err
 	}
+	return l.readBefore(ctx, history...)
+}
+
+// readHeld prints the history of a holder, which has no log of its own.
+func readHeld(ctx context.Context, holder *inspection, opts runtime.LogOptions, stdout, stderr io.Writer) error {
+	history, err := historyOf(holder)
+	if err != nil {
+		return err
+	}
+	l := &logReader{opts: opts, stdout: stdout, stderr: stderr, lacking: ptr.Deref(opts.Tail, 0)}
 	return l.readBefore(ctx, history...)
 }
 

@@ -34,6 +34,9 @@ func (r *Runtime) logs(ctx context.Context, containerID string, opts runtime.Log
 	if err != nil {
 		return err
 	}
+	if data.holdsLayer() {
+		return readHeld(ctx, data, opts, stdout, stderr)
+	}
 	opts.Follow = opts.Follow && data.State != nil && data.State.Running
 	reader, err := openLog(data, opts, stdout, stderr)
 	if err != nil {

@@ -38,3 +38,29 @@ services:
 		}
 	}
 }
+
+// The commands follow each other at once, so the log is asked for while it passes from the pod to its holder.
+func TestAStoppedServiceShowsItsLogAndExitCode(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "stopped", map[string]string{"compose.yaml": `
+services:
+  app:
+    image: localhost/busybox:1
+    command: sh -c 'trap "echo bye; exit 7" TERM; echo hello; touch /tmp/up; sleep infinity & wait'
+    tmpfs: /tmp
+    healthcheck: {test: [CMD, test, -e, /tmp/up], interval: 1s}
+`})
+	for _, want := range []string{"hello bye", "hello bye hello bye"} {
+		p.must("up", "-d", "--wait")
+		p.must("stop")
+		for flags, want := range map[string]string{"": want, "--follow": want, "--tail 1": "bye", "--since 2999-01-01": ""} {
+			log := p.must(append([]string{"logs", "--no-log-prefix"}, strings.Fields(flags)...)...)
+			if got := strings.Join(strings.Fields(log), " "); got != want {
+				t.Errorf("logs %s: %q, want %q", flags, got, want)
+			}
+		}
+		if list := p.must("ps", "-a"); !strings.Contains(list, "Exited (7) ") {
+			t.Errorf("ps has no exit code:\n%s", list)
+		}
+	}
+}

@@ -65,13 +65,15 @@ func psCommand(s *session) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var rows []row
-		for _, container := range containers {
+		containers = slices.DeleteFunc(containers, func(container deploy.Container) bool {
 			started := container.State != deploy.Created || container.Unreachable
 			runs := started && container.State != deploy.Exited && !container.OneOff
-			if slices.Contains(states, container.State) || len(states) == 0 && (all || runs) {
-				rows = append(rows, newRow(project.Name, container, time.Now(), noTrunc || quiet))
-			}
+			return !slices.Contains(states, container.State) && (len(states) > 0 || !all && !runs)
+		})
+		project.ReadExits(c.Context(), containers)
+		var rows []row
+		for _, container := range containers {
+			rows = append(rows, newRow(project.Name, container, time.Now(), noTrunc || quiet))
 		}
 		switch {
 		case quiet:

@@ -34,7 +34,7 @@ The page is generated with ´UPDATE=1 go test -run TestReference ./cmd/kubectl/c
 | Notes | ´up´ prints the notes of a service only when it creates or replaces its containers. Warnings come each time. |
 | Dead peers | ´stop´, ´down´ and ´up´ wait for a container on an unreachable peer only until the cluster has given it up, and then warn of it. Without quorum, ´up´ is refused, and ´ps´ warns that it shows the last known state. |
 | Edits | The files win: ´up´ undoes what ´rookery edit´, ´scale´ or ´rollout undo´ have changed in a service. |
-| Stopped services | ´stop´ and ´kill´ remove the pods, and ´restart´ makes new ones. Logs, and files that are in no volume, [stay on the peer](options.md#the-writable-layer) for the next start. Until then the service shows no log or exit code, unless it had ended by itself. |
+| Stopped services | ´stop´ and ´kill´ remove the pods, and ´restart´ makes new ones. Logs, and files that are in no volume, [stay on the peer](options.md#the-writable-layer) for the next start. ´logs´ and ´ps -a´ need that peer. |
 | ´--timeout´ | It can only shorten ´stop_grace_period´, and is 1 s at least. |
 | Jobs | A service that has completed runs again at ´up´ only if it failed, or if it or a service that waits for it has changed. ´start NAME´ and ´restart NAME´ run it again. |
 | Shared pods | Services that share a network namespace start and stop together. ´run´ works only for the one that owns the network. |

@@ -5,6 +5,7 @@ package keptlayers
 import (
 	"slices"
 	"strings"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -27,14 +28,36 @@ func List(pods []*v1.Pod) string {
 	return strings.Join(words, " ")
 }
 
-// On returns the pods that an object's annotations list for a peer.
-func On(peer string, annotations map[string]string) (pods []types.UID) {
+// Pod is one whose layers its peer keeps.
+type Pod struct {
+	UID  types.UID
+	Peer string
+}
+
+// Pods returns those that an object's annotations list, in their order.
+func Pods(annotations map[string]string) (pods []Pod) {
 	for word := range strings.FieldsSeq(annotations[Annotation]) {
-		if uid, found := strings.CutSuffix(word, "="+peer); found {
-			pods = append(pods, types.UID(uid))
+		if uid, peer, found := strings.Cut(word, "="); found {
+			pods = append(pods, Pod{types.UID(uid), peer})
 		}
 	}
 	return pods
+}
+
+// On returns the pods that an object's annotations list for a peer.
+func On(peer string, annotations map[string]string) (pods []types.UID) {
+	for _, pod := range Pods(annotations) {
+		if pod.Peer == peer {
+			pods = append(pods, pod.UID)
+		}
+	}
+	return pods
+}
+
+// End is how the last run of a kept layer has ended. The zero value: that is not known.
+type End struct {
+	ExitCode int       `json:"exitCode"`
+	Finished time.Time `json:"finished,omitzero"`
 }
 
 // HasRun tells whether a container was ever started in its pod.

@@ -32,8 +32,6 @@ import (
 )
 
 const (
-	// labelWorkload of a holder is KIND/NAME.
-	labelWorkload = "io.rookery.workload"
 	// readTime bounds how long a pod waits for an API without quorum.
 	readTime = 10 * time.Second
 	// removalTime is how long after its grace period a pod is waited for. Later it hangs.
@@ -75,10 +73,7 @@ func (k *Keeper) Hold(ctx context.Context, pod *v1.Pod, containers []runtime.Con
 	done := map[string]bool{}
 	for _, c := range containers {
 		if name := c.Labels[spec.LabelContainer]; !done[name] {
-			held, err := k.Engine.HoldLayer(ctx, c, map[string]string{
-				spec.LabelPodNamespace: pod.Namespace, labelWorkload: workloadOf(pod), spec.LabelPodUID: string(pod.UID),
-				spec.LabelContainer: name, spec.LabelAttempt: c.Labels[spec.LabelAttempt],
-			})
+			held, err := k.Engine.HoldLayer(ctx, c, holderLabels(pod, c))
 			done[name], errs = held || err != nil, errors.Join(errs, err)
 		}
 	}

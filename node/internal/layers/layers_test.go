@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
@@ -93,5 +94,22 @@ func TestWhoGetsAHeldLayer(t *testing.T) {
 		if err != nil || (e.holders != nil) != row.stays || (e.at == "second") != row.gets {
 			t.Errorf("%s: %d holders, and the layer is in %s: %v", name, len(e.holders), e.at, err)
 		}
+	}
+}
+
+func TestAHolderIsFoundOnlyByItsOwnNames(t *testing.T) {
+	k, end := Keeper{Engine: &engine{at: "first"}}, keptlayers.End{ExitCode: 143, Finished: time.Unix(1e9, 0).UTC()}
+	first := runtime.Container{ID: "first", Labels: map[string]string{spec.LabelContainer: "app"},
+		State: runtime.Exited, ExitCode: end.ExitCode, Finished: end.Finished}
+	if err := k.Hold(t.Context(), newPod("old"), []runtime.Container{first}, false); err != nil {
+		t.Fatal(err)
+	}
+	for _, names := range [][3]string{{"other", "old", "app"}, {"shop", "new", "app"}, {"shop", "old", "db"}} {
+		if _, found, err := k.Holder(t.Context(), names[0], types.UID(names[1]), names[2]); found || err != nil {
+			t.Errorf("%v: found %v: %v", names, found, err)
+		}
+	}
+	if holder, found, err := k.Holder(t.Context(), "shop", "old", "app"); !found || EndOf(holder) != end {
+		t.Errorf("found %v, with the end %+v: %v", found, EndOf(holder), err)
 	}
 }

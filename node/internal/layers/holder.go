@@ -1,0 +1,59 @@
+package layers
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
+	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/runtime"
+)
+
+// Labels of a holder, beside those that name its pod and container.
+const (
+	labelWorkload = "io.rookery.workload" // KIND/NAME
+	// How the layer's last run has ended, if that is known.
+	labelExitCode, labelFinished = "io.rookery.exit-code", "io.rookery.finished"
+)
+
+func holderLabels(pod *v1.Pod, c runtime.Container) map[string]string {
+	labels := map[string]string{
+		spec.LabelPodNamespace: pod.Namespace, labelWorkload: workloadOf(pod), spec.LabelPodUID: string(pod.UID),
+		spec.LabelContainer: c.Labels[spec.LabelContainer], spec.LabelAttempt: c.Labels[spec.LabelAttempt],
+		labelExitCode: "", labelFinished: "", // not the image's
+	}
+	if c.State == runtime.Exited {
+		labels[labelExitCode], labels[labelFinished] = strconv.Itoa(c.ExitCode), c.Finished.Format(time.RFC3339)
+	}
+	return labels
+}
+
+// Holder returns the one that has the newest layer of a pod's container; false if there is none.
+func (k *Keeper) Holder(ctx context.Context, namespace string, pod types.UID, container string) (runtime.Container, bool, error) {
+	if k.Engine == nil {
+		return runtime.Container{}, false, nil
+	}
+	holders, err := k.Engine.Holders(ctx)
+	holders = slices.DeleteFunc(holders, func(c runtime.Container) bool {
+		return c.Labels[spec.LabelPodNamespace] != namespace || podOf(c) != pod || c.Labels[spec.LabelContainer] != container
+	})
+	if len(holders) == 0 {
+		return runtime.Container{}, false, err
+	}
+	return newestFirst(holders)[0], true, nil
+}
+
+// EndOf tells how the last run of a holder's layer has ended. It is the zero value if the holder does not say.
+func EndOf(holder runtime.Container) keptlayers.End {
+	code, codeErr := strconv.Atoi(holder.Labels[labelExitCode])
+	finished, timeErr := time.Parse(time.RFC3339, holder.Labels[labelFinished])
+	if codeErr != nil || timeErr != nil {
+		return keptlayers.End{}
+	}
+	return keptlayers.End{ExitCode: code, Finished: finished}
+}
