@@ -38,7 +38,7 @@ func TestValidateProcess(t *testing.T) {
 		`{"sysctls":{"net.ipv4.conf.all.src_valid_mark":"1"}}`: "",
 		`{"sysctls":{"net.ipv4.conf.eth0.forwarding":"1"}}`:    `write "default"`,
 		`{"sysctls":{"net.core/../../vm.x":"1"}}`:              "must be the name of a sysctl",
-		`{"sysctls":{"vm.swappiness":"1"}}`:                    "whole machine",
+		`{"sysctls":{"vm.swappiness":"1"}}`:                    "no such setting",
 		`{"sysctls":{"kernel.shmmax":"1"}}`:                    "host's IPC",
 		`{"sysctls":{"net.core.somaxconn":"1\n2"}}`:            "one line",
 

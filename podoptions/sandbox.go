@@ -36,7 +36,7 @@ func CheckSysctl(name, value string, pod *v1.PodSpec) error {
 	case !matches(`[[:print:]\t]+`, value):
 		return errors.New("must have a value of one line")
 	case namespace == sysctl.UnknownNamespace && name != domainName:
-		return errors.New("the kernel has one value for the whole machine: set it on each peer, in /etc/sysctl.d")
+		return errors.New("a pod has no such setting of its own: correct the name, or set it on each peer, in /etc/sysctl.d")
 	case namespace != sysctl.IPCNamespace && pod.HostNetwork:
 		return errors.New("with the host's network it would change the machine: set it on each peer, in /etc/sysctl.d")
 	case namespace == sysctl.IPCNamespace && pod.HostIPC:

@@ -131,7 +131,9 @@ func testSysctls(t pinTest) {
 			t.Errorf("%+v: %v", spec, err)
 		}
 	}
-	for name, value := range map[string]string{"net.core.somaxconn": "many", "net.core.nosuch": "1"} {
+	for name, value := range map[string]string{
+		"net.core.somaxconn": "many", "net.core.nosuch": "1", "net.ipv4.tcp_available_congestion_control": "reno",
+	} {
 		for _, infra := range []bool{false, true} {
 			spec := runtime.SandboxSpec{Name: t.r.owner + "-refused", ShareProcesses: infra, Sysctls: map[string]string{name: value}}
 			if _, err := t.r.RunSandbox(t.Context(), spec); !errors.Is(err, runtime.ErrBadSysctl) || !strings.Contains(err.Error(), name) {

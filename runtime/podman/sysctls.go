@@ -42,14 +42,27 @@ func sysctlPath(name string) string { return "/proc/sys/" + strings.ReplaceAll(n
 // writeSysctls sets what [checkSysctls] has passed, in the namespaces of the calling thread.
 func writeSysctls(all map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		switch err := os.WriteFile(sysctlPath(name), []byte(all[name]), 0); {
-		case errors.Is(err, unix.EINVAL):
-			return fmt.Errorf("%w %s=%q: correct the value", runtime.ErrBadSysctl, name, all[name])
-		case errors.Is(err, unix.ENOENT):
-			return fmt.Errorf("%w %s: a pod has no such setting; correct the name, or set it on the machine", runtime.ErrBadSysctl, name)
-		case err != nil:
-			return fmt.Errorf("set the sysctl %s: %w", name, err)
+		if err := writeSysctl(name, all[name]); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func writeSysctl(name, value string) error {
+	switch info, err := os.Stat(sysctlPath(name)); {
+	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ENOTDIR), err == nil && info.IsDir():
+		return fmt.Errorf("%w %s: a pod has no such setting; correct the name, or set it on the machine", runtime.ErrBadSysctl, name)
+	case err == nil && info.Mode().Perm()&0o200 == 0:
+		return fmt.Errorf("%w %s: a pod can only read it; set it on each peer, in /etc/sysctl.d", runtime.ErrBadSysctl, name)
+	}
+	file, err := os.OpenFile(sysctlPath(name), os.O_WRONLY, 0)
+	if err != nil {
+		return fmt.Errorf("set the sysctl %s: %w", name, err)
+	}
+	defer file.Close()
+	if _, err := file.WriteString(value); err != nil { // each setting has errors of its own
+		return fmt.Errorf("%w %s=%q: correct the value", runtime.ErrBadSysctl, name, value)
 	}
 	return nil
 }
