@@ -42,7 +42,7 @@ func Risks(v *View, health map[string]Health) (all []Risk) {
 			}
 			if _, member := p.Peers[r.Primary()]; r.Local && !member && !r.Ending && !r.Awaiting && r.Primary() != "" {
 				all = append(all, Risk{Volume: r.Name, What: "has no files: it is local, and its peer " + r.Primary() + " was removed",
-					Do: "delete the claim; then create it again, or restore it from a backup"})
+					Do: startOver})
 			}
 			if !r.Made || r.Local || r.Ending || r.Awaiting {
 				continue
@@ -112,7 +112,7 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	switch inSync := slices.DeleteFunc(g.copies(), outdated); {
 	case why != "":
 	case len(inSync) == 0 && !primary.Alive && len(r.History) == 1 && !slices.ContainsFunc(r.Copies, mayHave):
-		why, do = "no other peer has a copy yet", "delete the claim; then create it again, or restore it from a backup"
+		why, do = "no other peer has a copy yet", startOver
 		if member {
 			do = "bring " + name + " back, and nothing is lost. If it is gone for good, " + do
 		}
@@ -135,6 +135,10 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	}
 	return Risk{What: "waits: " + what + ", and " + why, Do: do, Waits: true}
 }
+
+// startOver is the advice for a claim whose data is gone. A pod holds up its deletion.
+const startOver = "remove the claim's pods (`rookery compose down`, or scale to 0) and delete the claim; " +
+	"then create it again, or restore it from a backup"
 
 // exposed is the risk of a volume that has fewer good copies than it could have.
 func (p *planner) exposed(g group, r *Record, h Health) Risk {
