@@ -68,13 +68,24 @@ func obstacleOf(pod *v1.Pod, container string) obstacle {
 
 // eventObstacle reads the last warning of a pod whose status says nothing. The warning outlasts its cause.
 func eventObstacle(pod *v1.Pod, warning v1.Event) obstacle {
-	hasSandbox := slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool {
-		return c.Type == v1.PodReadyToStartContainers && c.Status == v1.ConditionTrue
-	})
-	if warning.Reason == "FailedCreatePodSandBox" && !hasSandbox {
+	if warning.Reason == "FailedCreatePodSandBox" && !hasSandbox(pod) {
 		return obstacle{text: warning.Message, patience: sandboxPatience}
 	}
 	return obstacle{text: warning.Message}
+}
+
+// volumeObstacle is about a late pod of which nothing is known: its peer waits minutes for a volume before it warns.
+func volumeObstacle(pod *v1.Pod) obstacle {
+	if pod.Spec.NodeName == "" || hasSandbox(pod) || len(health.Claims(&pod.Spec)) == 0 {
+		return obstacle{}
+	}
+	return obstacle{text: "waits for its volumes: if that lasts, `rookery status` says why"}
+}
+
+func hasSandbox(pod *v1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool {
+		return c.Type == v1.PodReadyToStartContainers && c.Status == v1.ConditionTrue
+	})
 }
 
 // placeMessage shortens what the scheduler says of a pod that no peer suits.

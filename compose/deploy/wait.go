@@ -169,6 +169,9 @@ func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ erro
 		if o.text == "" {
 			o = eventObstacle(c.pod, t.events[c.pod.UID])
 		}
+		if o.text == "" && time.Since(t.began) > fencePatience {
+			o = volumeObstacle(c.pod)
+		}
 		if o.unplaced && !t.Healthy && w.runsInPart() && time.Since(t.began) > tellAfter {
 			t.warn(servicePath(c.Service), "%s waits, and the other replicas run: %s", c.Name, o.text)
 			return true, nil

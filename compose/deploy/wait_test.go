@@ -144,3 +144,22 @@ func TestForceRecreateReplacesPodsOfAnEarlierTemplate(t *testing.T) {
 		t.Error("the first container is still the current one")
 	}
 }
+
+func TestALatePodIsSaidToWaitForItsVolumesOnlyIfItMay(t *testing.T) {
+	claim := []v1.Volume{{VolumeSource: v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}}}
+	for _, c := range []struct {
+		spec    v1.PodSpec
+		sandbox v1.ConditionStatus
+		waits   bool
+	}{
+		{v1.PodSpec{NodeName: "h1", Volumes: claim}, v1.ConditionFalse, true},
+		{v1.PodSpec{NodeName: "h1", Volumes: claim}, v1.ConditionTrue, false},
+		{v1.PodSpec{NodeName: "h1"}, v1.ConditionFalse, false},
+		{v1.PodSpec{Volumes: claim}, v1.ConditionFalse, false},
+	} {
+		status := v1.PodStatus{Conditions: []v1.PodCondition{{Type: v1.PodReadyToStartContainers, Status: c.sandbox}}}
+		if o := volumeObstacle(&v1.Pod{Spec: c.spec, Status: status}); (o.text != "") != c.waits || o.patience > 0 {
+			t.Errorf("%+v: %+v", c, o)
+		}
+	}
+}
