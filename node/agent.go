@@ -181,7 +181,9 @@ func New(cfg Config) (*Agent, error) {
 	a.node.plugins = a.plugins.Manager
 	a.node.gate, a.node.occupied = a.newGate(), a.runsContainers
 	a.reclaim = a.Reclaim
-	a.layers = &layers.Keeper{Peer: cfg.Name, Pods: a.api.pods, Workloads: cmp.Or(cfg.Workloads, cfg.Client.AppsV1())}
+	a.layers = &layers.Keeper{
+		Peer: cfg.Name, Pods: a.api.pods, Namespaces: a.api.namespaces, Workloads: cmp.Or(cfg.Workloads, cfg.Client.AppsV1()),
+	}
 	a.layers.Engine, _ = cfg.Runtime.(runtime.Layers)
 	a.writer = newWriter(cfg.Client, a.api.pods, a.log)
 	a.usage = usage.NewSampler(a.sample, a.files)

@@ -29,7 +29,7 @@ func consoleRoutes(p *Peer, own *admin.Server, off switchoff.Site) http.Handler 
 
 	// Compose projects.
 	newErrands(p, as).Register(mux)
-	stopped.Routes{Allowed: as.Allowed, Do: p.remote.Do}.Register(mux)
+	stopped.Routes{Allowed: as.Allowed, Nodes: p.api.Informers().Core().V1().Nodes().Lister(), Do: p.remote.Do}.Register(mux)
 
 	// Volumes and backups.
 	p.operations.routes.Register(mux)

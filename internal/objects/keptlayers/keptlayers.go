@@ -56,6 +56,8 @@ func On(peer string, annotations map[string]string) (pods []types.UID) {
 
 // End is how the last run of a kept layer has ended. The zero value: that is not known.
 type End struct {
+	// ID is that of the run's container.
+	ID       string    `json:"id,omitempty"`
 	ExitCode int       `json:"exitCode"`
 	Finished time.Time `json:"finished,omitzero"`
 }

@@ -16,21 +16,37 @@ import (
 
 // Labels of a holder, beside those that name its pod and container.
 const (
-	labelWorkload = "io.rookery.workload" // KIND/NAME
+	labelWorkload     = "io.rookery.workload" // KIND/NAME
+	labelNamespaceUID = "io.rookery.namespace-uid"
 	// How the layer's last run has ended, if that is known.
-	labelExitCode, labelFinished = "io.rookery.exit-code", "io.rookery.finished"
+	labelRun, labelExitCode, labelFinished = "io.rookery.run", "io.rookery.exit-code", "io.rookery.finished"
 )
 
-func holderLabels(pod *v1.Pod, c runtime.Container) map[string]string {
+func (k *Keeper) holderLabels(pod *v1.Pod, c runtime.Container) map[string]string {
 	labels := map[string]string{
 		spec.LabelPodNamespace: pod.Namespace, labelWorkload: workloadOf(pod), spec.LabelPodUID: string(pod.UID),
 		spec.LabelContainer: c.Labels[spec.LabelContainer], spec.LabelAttempt: c.Labels[spec.LabelAttempt],
-		labelExitCode: "", labelFinished: "", // not the image's
+		labelNamespaceUID: k.uidOf(pod.Namespace), labelRun: c.ID, labelExitCode: "", labelFinished: "", // never the image's
 	}
 	if c.State == runtime.Exited {
 		labels[labelExitCode], labels[labelFinished] = strconv.Itoa(c.ExitCode), c.Finished.Format(time.RFC3339)
 	}
 	return labels
+}
+
+// uidOf is empty if the namespace is not known.
+func (k *Keeper) uidOf(namespace string) string {
+	found, err := k.Namespaces.Get(namespace)
+	if err != nil { // a cache can only lack it
+		return ""
+	}
+	return string(found.UID)
+}
+
+// isIn tells whether a holder was made in a namespace, and not in a deleted one of that name, which had other users.
+func (k *Keeper) isIn(namespace string, holder runtime.Container) bool {
+	then, now := holder.Labels[labelNamespaceUID], k.uidOf(namespace)
+	return holder.Labels[spec.LabelPodNamespace] == namespace && (then == now || then == "" || now == "")
 }
 
 // Holder returns the one that has the newest layer of a pod's container; false if there is none.
@@ -40,7 +56,7 @@ func (k *Keeper) Holder(ctx context.Context, namespace string, pod types.UID, co
 	}
 	holders, err := k.Engine.Holders(ctx)
 	holders = slices.DeleteFunc(holders, func(c runtime.Container) bool {
-		return c.Labels[spec.LabelPodNamespace] != namespace || podOf(c) != pod || c.Labels[spec.LabelContainer] != container
+		return !k.isIn(namespace, c) || podOf(c) != pod || c.Labels[spec.LabelContainer] != container
 	})
 	if len(holders) == 0 {
 		return runtime.Container{}, false, err
@@ -55,5 +71,5 @@ func EndOf(holder runtime.Container) keptlayers.End {
 	if codeErr != nil || timeErr != nil {
 		return keptlayers.End{}
 	}
-	return keptlayers.End{ExitCode: code, Finished: finished}
+	return keptlayers.End{ID: holder.Labels[labelRun], ExitCode: code, Finished: finished}
 }

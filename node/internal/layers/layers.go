@@ -40,10 +40,11 @@ const (
 
 // Keeper has the layers of one peer. It is safe for concurrent use.
 type Keeper struct {
-	Peer      string
-	Engine    runtime.Layers // nil: no layer is kept
-	Pods      corelisters.PodLister
-	Workloads typedapps.AppsV1Interface
+	Peer       string
+	Engine     runtime.Layers // nil: no layer is kept
+	Pods       corelisters.PodLister
+	Namespaces corelisters.NamespaceLister
+	Workloads  typedapps.AppsV1Interface
 
 	swept atomic.Bool // the last sweep found no holder, and none was made since
 }
@@ -73,7 +74,7 @@ func (k *Keeper) Hold(ctx context.Context, pod *v1.Pod, containers []runtime.Con
 	done := map[string]bool{}
 	for _, c := range containers {
 		if name := c.Labels[spec.LabelContainer]; !done[name] {
-			held, err := k.Engine.HoldLayer(ctx, c, holderLabels(pod, c))
+			held, err := k.Engine.HoldLayer(ctx, c, k.holderLabels(pod, c))
 			done[name], errs = held || err != nil, errors.Join(errs, err)
 		}
 	}
@@ -144,7 +145,7 @@ func (k *Keeper) Inherit(ctx context.Context, pod *v1.Pod, container, id string,
 	}
 	holders, err := k.Engine.Holders(ctx)
 	holders = slices.DeleteFunc(holders, func(c runtime.Container) bool {
-		return c.Labels[spec.LabelPodNamespace] != pod.Namespace || c.Labels[labelWorkload] != workloadOf(pod)
+		return !k.isIn(pod.Namespace, c) || c.Labels[labelWorkload] != workloadOf(pod)
 	})
 	if len(holders) == 0 {
 		return err
@@ -189,6 +190,9 @@ func (k *Keeper) Sweep(ctx context.Context, awaits func(pod types.UID, container
 // hasHeir tells whether the pod of a holder is listed, and its workload is stopped or has a pod yet to start.
 func (k *Keeper) hasHeir(ctx context.Context, holder runtime.Container) (bool, error) {
 	namespace, workload := holder.Labels[spec.LabelPodNamespace], holder.Labels[labelWorkload]
+	if !k.isIn(namespace, holder) {
+		return false, nil
+	}
 	listed, err := k.listed(ctx, namespace, workload)
 	pods := k.podsOf(namespace, workload)
 	for _, pod := range pods {

@@ -57,6 +57,16 @@ func newPod(uid types.UID) *v1.Pod {
 	}}
 }
 
+// namespaces has one of every name, with that UID.
+type namespaces struct {
+	corelisters.NamespaceLister
+	uid types.UID
+}
+
+func (n namespaces) Get(string) (*v1.Namespace, error) {
+	return &v1.Namespace{ObjectMeta: metav1.ObjectMeta{UID: n.uid}}, nil
+}
+
 func TestWhoGetsAHeldLayer(t *testing.T) {
 	running := []v1.ContainerStatus{{Name: "app", State: v1.ContainerState{Running: &v1.ContainerStateRunning{}}}}
 	for name, row := range map[string]struct {
@@ -83,7 +93,7 @@ func TestWhoGetsAHeldLayer(t *testing.T) {
 		}
 		e, next := &engine{at: "first"}, newPod("new")
 		pods := cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
-		k := Keeper{Peer: "h1", Engine: e, Pods: corelisters.NewPodLister(pods),
+		k := Keeper{Peer: "h1", Engine: e, Pods: corelisters.NewPodLister(pods), Namespaces: namespaces{uid: "a"},
 			Workloads: fake.NewClientset(set("shop"), set("other")).AppsV1()}
 		row.next(next)
 		first := runtime.Container{ID: "first", Labels: map[string]string{spec.LabelContainer: "app"}}
@@ -98,7 +108,7 @@ func TestWhoGetsAHeldLayer(t *testing.T) {
 }
 
 func TestAHolderIsFoundOnlyByItsOwnNames(t *testing.T) {
-	k, end := Keeper{Engine: &engine{at: "first"}}, keptlayers.End{ExitCode: 143, Finished: time.Unix(1e9, 0).UTC()}
+	k, end := Keeper{Engine: &engine{at: "first"}, Namespaces: namespaces{uid: "a"}}, keptlayers.End{ID: "first", ExitCode: 143, Finished: time.Unix(1e9, 0).UTC()}
 	first := runtime.Container{ID: "first", Labels: map[string]string{spec.LabelContainer: "app"},
 		State: runtime.Exited, ExitCode: end.ExitCode, Finished: end.Finished}
 	if err := k.Hold(t.Context(), newPod("old"), []runtime.Container{first}, false); err != nil {
@@ -111,5 +121,26 @@ func TestAHolderIsFoundOnlyByItsOwnNames(t *testing.T) {
 	}
 	if holder, found, err := k.Holder(t.Context(), "shop", "old", "app"); !found || EndOf(holder) != end {
 		t.Errorf("found %v, with the end %+v: %v", found, EndOf(holder), err)
+	}
+}
+
+func TestANewNamespaceOfTheSameNameGetsNothing(t *testing.T) {
+	// Holders of earlier versions have no UID.
+	for madeIn, want := range map[types.UID]bool{"deleted": false, "present": true, "": true} {
+		e, next := &engine{at: "first"}, newPod("new")
+		pods := cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+		k := Keeper{Peer: "h1", Engine: e, Pods: corelisters.NewPodLister(pods), Namespaces: namespaces{uid: madeIn},
+			Workloads: fake.NewClientset(&appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{
+				Namespace: "shop", Name: "app", Annotations: map[string]string{keptlayers.Annotation: "old=h1"},
+			}}).AppsV1()}
+		first := runtime.Container{ID: "first", Labels: map[string]string{spec.LabelContainer: "app"}}
+		held := k.Hold(t.Context(), newPod("old"), []runtime.Container{first}, false)
+		k.Namespaces = namespaces{uid: "present"}
+		_, found, err := k.Holder(t.Context(), "shop", "old", "app")
+		err = errors.Join(held, err, k.Inherit(t.Context(), next, "app", "second", nil),
+			k.Sweep(t.Context(), func(types.UID, string) (bool, bool) { return false, false }))
+		if err != nil || found != want || (e.at == "second") != want || (e.holders != nil) != want {
+			t.Errorf("made in %q: found %v, %d holders, and the layer is in %s: %v", madeIn, found, len(e.holders), e.at, err)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
+	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
@@ -19,6 +20,8 @@ import (
 type Routes struct {
 	// Allowed is [caller.Caller.Allowed].
 	Allowed func(*http.Request, authorizationv1.ResourceAttributes) error
+	// Nodes tells a peer that was removed from one that does not answer.
+	Nodes corelisters.NodeLister
 	// Do sends a request to a peer, as for [peerhttp.Named].
 	Do func(peer string, _ *http.Request) (*http.Response, error)
 }
@@ -57,6 +60,9 @@ func (ro Routes) open(r *http.Request, subresource string) (*http.Response, erro
 	right := authorizationv1.ResourceAttributes{Namespace: namespace, Verb: "get", Resource: "pods", Subresource: subresource}
 	if err := ro.Allowed(r, right); err != nil {
 		return nil, err
+	}
+	if _, err := ro.Nodes.Get(peer); err != nil { // a cache can only lack it
+		return nil, caller.Errorf(http.StatusGone, "its peer %s has left the cluster, so that is lost", peer)
 	}
 	at := path.Join(apiserver.AgentPath, "stopped", namespace, r.PathValue("uid"), r.PathValue("container"), subresource)
 	answer, err := peerhttp.Named(peer, ro.Do).Open(r.Context(), http.MethodGet, at+"?"+r.URL.Query().Encode(), nil)

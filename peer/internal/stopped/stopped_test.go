@@ -9,13 +9,23 @@ import (
 	"testing"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
 func TestWhoGetsWhat(t *testing.T) {
-	mux := http.NewServeMux()
+	mux, nodes := http.NewServeMux(), cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
+	for _, name := range []string{"h1", "h2", "h3"} {
+		if err := nodes.Add(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	Routes{
+		Nodes: corelisters.NewNodeLister(nodes),
 		Allowed: func(_ *http.Request, right authorizationv1.ResourceAttributes) error {
 			if right.Namespace == "shop" || right.Namespace == "seen" && right.Subresource == "" {
 				return nil
@@ -44,6 +54,7 @@ func TestWhoGetsWhat(t *testing.T) {
 		"shop/stopped/h1:22/u/app":                  {400, "no valid peer"},
 		"shop/stopped/h2/u/app":                     {404, `"/agent/stopped/shop/u/app`},
 		"shop/stopped/h3/u/app":                     {502, "h3 does not answer"},
+		"shop/stopped/h4/u/app":                     {410, "has left the cluster"},
 	} {
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/rookery/v1/namespaces/"+path, nil))
