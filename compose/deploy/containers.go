@@ -56,6 +56,8 @@ type Container struct {
 	pod *v1.Pod
 	// kept is the pod that it had before `stop`, once that is gone.
 	kept keptlayers.Pod
+	// neverRan: it was stopped before its first start. Nothing waits for it, but people are told that it is [Created].
+	neverRan bool
 	// final: it has exited for good. output is that of the check that made it unhealthy.
 	final  bool
 	output string
@@ -101,6 +103,7 @@ func (w *workload) container(m member, i int) Container {
 		c.readPod(w.pods[i])
 	case w.stopped || w.finished:
 		c.State, c.Since, c.kept = Exited, w.completed, w.keptPod(i-len(w.pods))
+		c.neverRan = !w.finished && w.keepsLayers() && w.Annotations[keptlayers.Annotation] == ""
 	}
 	for _, each := range spec.Containers {
 		if each.Name == m.Container {
@@ -163,6 +166,9 @@ func (p *Project) Containers(ctx context.Context, services []string) ([]Containe
 	}
 	all := s.containers(services)
 	for i, c := range all {
+		if c.neverRan {
+			all[i].State = Created
+		}
 		if c.State != Running {
 			continue
 		}

@@ -68,7 +68,7 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 		case c.isKept():
 			p.note(servicePath(c.Service), "is stopped, and %s shows no log of it: one that is left can be read after "+
 				"`rookery compose start %s`", c.kept.Peer, c.Service)
-		case c.State == Exited:
+		case c.State == Exited && !c.neverRan:
 			p.note(servicePath(c.Service), "has no log any more: it was deleted with its pod")
 		default:
 			p.note(servicePath(c.Service), "%s has not started: `rookery compose logs -f %s` waits for its log", c.Name, c.Service)

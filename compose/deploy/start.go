@@ -133,10 +133,12 @@ func keysOf(all []*workload) (keys []key) {
 	return keys
 }
 
+func (w *workload) keepsLayers() bool { return w.kind == kindDeployment || w.kind == kindDaemonSet }
+
 // keepLayers comes before a workload's pods are taken away, if the next ones are to have their writable layers.
 func (p *Project) keepLayers(ctx context.Context, w *workload) error {
 	pods := keptlayers.List(w.pods[:len(w.current)]) // in the order of their containers' numbers
-	if pods == "" || w.kind != kindDeployment && w.kind != kindDaemonSet {
+	if pods == "" || !w.keepsLayers() {
 		return nil
 	}
 	// A field manager of its own, because `up` takes back all fields of the one that has stopped a DaemonSet.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
@@ -31,8 +32,13 @@ func (w *workload) keptPod(n int) keptlayers.Pod {
 	return gone[n]
 }
 
-// isKept tells whether a stopped container's peer may have its log and its exit code.
-func (c Container) isKept() bool { return c.kept.UID != "" }
+// isKept tells whether a stopped container's peer may have its log and its exit code. The names are from annotations,
+// by which nobody shall lead another user's request to another path.
+func (c Container) isKept() bool {
+	return !slices.ContainsFunc([]string{c.kept.Peer, string(c.kept.UID), c.Container}, func(name string) bool {
+		return len(validation.IsDNS1123Subdomain(name)) > 0
+	})
+}
 
 func (p *Project) keptPath(c Container) string {
 	return path.Join(adminwire.Prefix, "namespaces", p.Namespace, "stopped", c.kept.Peer, string(c.kept.UID), c.Container)
@@ -56,10 +62,10 @@ func (p *Project) openKeptLog(ctx context.Context, c Container, o *v1.PodLogOpti
 	return answer.Body, nil
 }
 
-// ReadExits fills in ExitCode, Since and Peer of the containers that were stopped, which only their peers know. It
+// ReadExits fills in ID, ExitCode, Since and Peer of the containers that were stopped, which only their peers know. It
 // warns of a peer that cannot be asked.
 func (p *Project) ReadExits(ctx context.Context, all []Container) {
-	ctx, cancel := context.WithTimeoutCause(ctx, tellAfter, errors.New("its peer is late: see `rookery status`"))
+	ctx, cancel := context.WithTimeoutCause(ctx, tellAfter, errors.New("no answer in time: see `rookery status`"))
 	defer cancel()
 	var asking sync.WaitGroup
 	for i := range all {
@@ -68,9 +74,9 @@ func (p *Project) ReadExits(ctx context.Context, all []Container) {
 				var end keptlayers.End
 				switch err := p.peer.Call(ctx, http.MethodGet, p.keptPath(*c), nil, &end); {
 				case err == nil:
-					c.ExitCode, c.Since, c.Peer = end.ExitCode, end.Finished, c.kept.Peer
+					c.ID, c.ExitCode, c.Since, c.Peer = end.ID, end.ExitCode, end.Finished, c.kept.Peer
 				case !notKept(err):
-					p.warn(servicePath(c.Service), "the exit code of %s is not known: %v", c.Name, cmp.Or(context.Cause(ctx), err))
+					p.warn(servicePath(c.Service), "the exit code of %s on %s is not known: %v", c.Name, c.kept.Peer, cmp.Or(context.Cause(ctx), err))
 				}
 			})
 		}

@@ -50,6 +50,10 @@ services:
     tmpfs: /tmp
     healthcheck: {test: [CMD, test, -e, /tmp/up], interval: 1s}
 `})
+	p.must("up", "--no-start")
+	if state := p.must("ps", "-a", "--format", "{{.State}}"); strings.TrimSpace(state) != "created" {
+		t.Errorf("before its first start it is %q", state)
+	}
 	for _, want := range []string{"hello bye", "hello bye hello bye"} {
 		p.must("up", "-d", "--wait")
 		p.must("stop")
@@ -61,6 +65,9 @@ services:
 		}
 		if list := p.must("ps", "-a"); !strings.Contains(list, "Exited (7) ") {
 			t.Errorf("ps has no exit code:\n%s", list)
+		}
+		if ids := strings.Fields(p.must("ps", "-aq")); len(ids) != 1 {
+			t.Errorf("ps -aq: %v", ids)
 		}
 	}
 }

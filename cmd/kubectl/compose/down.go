@@ -48,7 +48,7 @@ func stopCommand(s *session) *cobra.Command {
 	var grace *int64
 	c := &cobra.Command{
 		Use: "stop [SERVICE...]", Short: "Stop services", Args: cobra.ArbitraryArgs, Example: "  rookery compose stop web",
-		Long: "Their pods go. Their logs can be read again after the next start. Live folders stay mounted.",
+		Long: "Their pods go. Their logs and exit codes stay on their peers. Live folders stay mounted.",
 		RunE: func(c *cobra.Command, args []string) error {
 			model, project, err := s.find(c.Context(), args)
 			if err != nil {
