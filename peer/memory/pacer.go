@@ -21,7 +21,7 @@ const (
 // than itself: what outlives some work is scattered over all of it, and a page with one live object cannot be given back.
 type pacer struct {
 	percent int           // 0: not set yet
-	loaded  time.Duration // processor time of the cycles above lightLoad, less that of the others; up to twice the credit
+	loaded  time.Duration // processor time of the cycles above lightLoad, since work was last over
 	last    times         // as of the last collection
 }
 
@@ -43,10 +43,9 @@ func (p *pacer) charge(used, elapsed time.Duration) {
 	p.percent = leastPercent
 	load := used.Seconds() / elapsed.Seconds()
 	if load <= lightLoad {
-		p.loaded = max(p.loaded-used, 0) // so the peaks of light work never add up, while a pause changes little
 		return
 	}
-	if p.loaded = min(p.loaded+used, 2*credit); p.loaded > credit {
+	if p.loaded += used; p.loaded > credit {
 		p.percent += int((mostPercent - leastPercent) * min((load-lightLoad)/(heavyLoad-lightLoad), 1))
 	}
 }

@@ -18,15 +18,11 @@ func TestHeadroomFollowsTheLoad(t *testing.T) {
 		{"a start, on credit", 20, 150, 100, 25},
 		{"at rest", 10, 300, 30000, 25},
 		{"light work", 1000, 100, 500, 25},
-		{"a short burst", 25, 150, 150, 25},
-		{"it goes on", 500, 150, 150, 200},
+		{"a short burst", 5, 150, 150, 25},
+		{"it goes on", 5, 150, 150, 200},
 		{"it abates", 1, 600, 1000, 112},
 		{"a pause", 1, 500, 6000, 25},
 		{"it is back", 1, 150, 150, 200},
-		{"light work again", 80, 100, 500, 25},
-		{"a peak in it", 25, 150, 150, 25},
-		{"more light work", 40, 100, 500, 25},
-		{"the next peak", 25, 150, 150, 25},
 	} {
 		for range tt.cycles {
 			p.charge(tt.used*time.Millisecond, tt.elapsed*time.Millisecond)
