@@ -62,7 +62,7 @@ func writeSysctl(name, value string) error {
 	}
 	defer file.Close()
 	if _, err := file.WriteString(value); err != nil { // each setting has errors of its own
-		return fmt.Errorf("%w %s=%q: correct the value", runtime.ErrBadSysctl, name, value)
+		return fmt.Errorf("%w %s=%q: correct the value (%v)", runtime.ErrBadSysctl, name, value, errors.Unwrap(err))
 	}
 	return nil
 }
