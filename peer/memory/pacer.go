@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// leastPercent and mostPercent bound GOGC. At the former the collector takes up to a third of the daemon's time.
+	// leastPercent and mostPercent are the values of GOGC. At the former the collector takes up to a third of the daemon's time.
 	leastPercent, mostPercent = 25, 200
-	// lightLoad and heavyLoad are the shares of a core between which GOGC rises from the one to the other.
-	lightLoad, heavyLoad = 0.5, 0.7
+	// heavyLoad is the share of a core above which the collector's time is worth more than memory.
+	heavyLoad = 0.6
 	// credit is the processor time that load may take before it counts: enough for a start, or for becoming the leader.
 	// Most of what stays for good is allocated then.
 	credit = 4 * time.Second
@@ -21,7 +21,7 @@ const (
 // than itself: what outlives some work is scattered over all of it, and a page with one live object cannot be given back.
 type pacer struct {
 	percent int           // 0: not set yet
-	loaded  time.Duration // processor time of the cycles above lightLoad, since work was last over
+	loaded  time.Duration // processor time under heavy load, less that of light load; up to twice the credit
 	last    times         // as of the last collection
 }
 
@@ -40,13 +40,15 @@ func (p *pacer) adjust() {
 
 // charge sets the percent after a cycle in which the process has used so much processor time.
 func (p *pacer) charge(used, elapsed time.Duration) {
-	p.percent = leastPercent
-	load := used.Seconds() / elapsed.Seconds()
-	if load <= lightLoad {
-		return
+	heavy := used.Seconds() > heavyLoad*elapsed.Seconds()
+	switch {
+	case heavy:
+		p.loaded = min(p.loaded+used, 2*credit)
+	case p.percent == leastPercent: // a cycle with headroom is long, and may be a burst with the pause after it
+		p.loaded = max(p.loaded-used, 0) // so the peaks of light work never add up
 	}
-	if p.loaded += used; p.loaded > credit {
-		p.percent += int((mostPercent - leastPercent) * min((load-lightLoad)/(heavyLoad-lightLoad), 1))
+	if p.percent = leastPercent; heavy && p.loaded > credit {
+		p.percent = mostPercent
 	}
 }
 
