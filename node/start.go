@@ -94,6 +94,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 	}
 	from.devices.Apply(&created)
 	w.labelHealthcheck(c.Name, &created, image)
+	w.a.layers.Label(pod, &created)
 	created.Image = w.a.images.Named(c.Image, image)
 	if created.LogPath, err = w.a.cfg.Logs.Path(pod, c.Name, attempt); err != nil {
 		w.a.log.Warn("log shippers will not find what a container prints", "pod", w.name(), "container", c.Name, "err", err)

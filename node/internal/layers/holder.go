@@ -1,6 +1,7 @@
 package layers
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -16,17 +17,24 @@ import (
 
 // Labels of a holder, beside those that name its pod and container.
 const (
-	labelWorkload     = "io.rookery.workload" // KIND/NAME
-	labelNamespaceUID = "io.rookery.namespace-uid"
+	labelWorkload     = "io.rookery.workload"      // KIND/NAME
+	labelNamespaceUID = "io.rookery.namespace-uid" // see [Keeper.Label]
 	// How the layer's last run has ended, if that is known.
 	labelRun, labelExitCode, labelFinished = "io.rookery.run", "io.rookery.exit-code", "io.rookery.finished"
 )
+
+// Label records in the spec of a container whose it is. By the time its layer is held, the namespace may have been
+// deleted, and its name given to other users.
+func (k *Keeper) Label(pod *v1.Pod, c *runtime.ContainerSpec) {
+	c.Labels[labelNamespaceUID] = k.uidOf(pod.Namespace)
+}
 
 func (k *Keeper) holderLabels(pod *v1.Pod, c runtime.Container) map[string]string {
 	labels := map[string]string{
 		spec.LabelPodNamespace: pod.Namespace, labelWorkload: workloadOf(pod), spec.LabelPodUID: string(pod.UID),
 		spec.LabelContainer: c.Labels[spec.LabelContainer], spec.LabelAttempt: c.Labels[spec.LabelAttempt],
-		labelNamespaceUID: k.uidOf(pod.Namespace), labelRun: c.ID, labelExitCode: "", labelFinished: "", // never the image's
+		labelRun: c.ID, labelExitCode: "", labelFinished: "", // never the image's
+		labelNamespaceUID: cmp.Or(c.Labels[labelNamespaceUID], k.uidOf(pod.Namespace)), // earlier versions set none
 	}
 	if c.State == runtime.Exited {
 		labels[labelExitCode], labels[labelFinished] = strconv.Itoa(c.ExitCode), c.Finished.Format(time.RFC3339)

@@ -144,3 +144,22 @@ func TestANewNamespaceOfTheSameNameGetsNothing(t *testing.T) {
 		}
 	}
 }
+
+// The peer was dead while the namespace was deleted and made again.
+func TestAnOrphanStaysWithTheNamespaceItWasMadeIn(t *testing.T) {
+	for madeIn, want := range map[types.UID]bool{"deleted": false, "present": true} {
+		e, next := &engine{at: "first"}, newPod("new")
+		next.Annotations[keptlayers.Annotation] = "old=h1"
+		pods := cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+		k := Keeper{Peer: "h1", Engine: e, Pods: corelisters.NewPodLister(pods), Namespaces: namespaces{uid: madeIn},
+			Workloads: fake.NewClientset(&appsv1.DaemonSet{ObjectMeta: next.ObjectMeta}).AppsV1()}
+		made := runtime.ContainerSpec{Labels: map[string]string{spec.LabelContainer: "app"}}
+		k.Label(newPod("old"), &made)
+		k.Namespaces = namespaces{uid: "present"}
+		err := errors.Join(pods.Add(next),
+			k.HoldOrphan(t.Context(), spec.Identity{Namespace: "shop", UID: "old"}, []runtime.Container{{ID: "first", Labels: made.Labels}}))
+		if _, found, findErr := k.Holder(t.Context(), "shop", "old", "app"); err != nil || findErr != nil || found != want {
+			t.Errorf("made in %q: found %v: %v, %v", madeIn, found, err, findErr)
+		}
+	}
+}
