@@ -70,10 +70,15 @@ peers would lose their quorum and pause pods; "rookery drain --off" avoids that.
 				return err
 			}
 			defer unlock()
-			if err = reset.EndPods(c.Context(), peer); folders {
-				err = errors.Join(err, reset.ReleaseFolders(c.Context(), peer))
+			if err = reset.EndPods(c.Context(), peer); !folders {
+				return err
 			}
-			return err
+			if live := reset.ReleaseFolders(c.Context(), peer); live != nil {
+				return fmt.Errorf("%w; then run this again", errors.Join(err, live))
+			} else if err != nil {
+				return podsLeft{err}
+			}
+			return nil
 		}}
 	c.Flags().BoolVar(&pods, "pods", false, "end its pods, too, and take their network away; they start again with the peer, or elsewhere")
 	c.Flags().BoolVar(&folders, "folders", false, "as --pods, and make its live folders ordinary ones until it starts again")
@@ -81,6 +86,13 @@ peers would lose their quorum and pause pods; "rookery drain --off" avoids that.
 	c.Flags().Var(cli.DurationOrZero(&grace, 30*time.Second), "grace", "how long pods may take to end")
 	return c
 }
+
+// podsLeft is the error of a `down --folders` that has released all folders, and could not end all pods. By its exit
+// status the package's script knows that the program may be removed.
+type podsLeft struct{ error }
+
+func (podsLeft) ExitCode() int   { return 3 }
+func (e podsLeft) Unwrap() error { return e.error }
 
 // needsRoot is an error unless a user is root or owns the data directory, as that of a witness may. Others cannot even
 // tell whether there is a peer.

@@ -3,66 +3,41 @@ package reset
 import (
 	"context"
 	"errors"
-	"io/fs"
-	"log/slog"
 	"os"
-	"time"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/internal/compose/folders"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/internal/volume/pools"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
 	"github.com/rundigitalplatform/rookery/volume/plain"
 )
 
-// ReleaseFolders makes the machine's live folders ordinary ones, with the newest data that can be reached, and says so
-// on cfg.Out. The pods have to have ended. Idempotent.
+// ReleaseFolders makes the machine's live folders ordinary ones, with the newest data that can be reached in any pool,
+// and says so on cfg.Out. A folder whose data cannot be reached stays live, and is an error. The pods have to have ended.
+// Idempotent.
 func ReleaseFolders(ctx context.Context, cfg Config) error {
 	dir, err := cfg.dir()
 	if err != nil {
 		return err
 	}
-	local := &localVolumes{dir: replicated(dir), log: cfg.Log}
-	err = folders.Offline{Machine: folder.Machine(cfg.DataDir), Program: cfg.Mount, Local: local.newest, Out: cfg.Out}.Release(ctx)
-	if pool, is := local.store.(*btrfs.Store); is {
-		err = errors.Join(err, pool.Close(), unmount(dir))
-	}
-	return err
+	local := &pools.Offline{Dir: filepath.Join(dir, "volumes"), Open: cfg.openStore, Log: cfg.Log}
+	all := folders.Offline{Machine: folder.Machine(cfg.DataDir), Program: cfg.Mount, Local: local.Newest, Out: cfg.Out}
+	return errors.Join(all.Release(ctx), local.Close())
 }
 
-// localVolumes opens the store of replicated volumes when it is first needed.
-type localVolumes struct {
-	dir   string
-	log   *slog.Logger
-	store interface {
-		volume.Snapshotter
-		Find(name, snapshot string) (string, error)
+// openStore implements [pools.Offline.Open]. It makes no new pool in the place of one whose image is missing.
+func (cfg Config) openStore(dir string) (pools.Store, error) {
+	if plain.Used(dir) {
+		return plain.Open(plain.Config{Dir: dir})
 	}
-}
-
-// newest implements [folders.Offline.Local].
-func (l *localVolumes) newest(name string) (dir string, taken time.Time, err error) {
-	switch _, unused := os.Stat(l.dir); {
-	case errors.Is(unused, fs.ErrNotExist):
-		return "", taken, nil
-	case l.store != nil:
-	case plain.Used(l.dir):
-		l.store, err = plain.Open(plain.Config{Dir: l.dir})
-	default:
-		l.store, err = btrfs.Open(btrfs.Config{Dir: l.dir, Log: l.log})
+	var on unix.Statfs_t
+	if err := unix.Statfs(filepath.Join(dir, "pool"), &on); err != nil || uint32(on.Type) != unix.BTRFS_SUPER_MAGIC {
+		if _, err := os.Stat(filepath.Join(dir, "pool.img")); err != nil {
+			return nil, err
+		}
 	}
-	if err != nil {
-		l.store = nil
-		return "", taken, err
-	}
-	if dir, err = l.store.Path(name); !errors.Is(err, volume.ErrMissing) {
-		return dir, taken, err
-	}
-	all, err := l.store.Snapshots(name)
-	if err != nil || len(all) == 0 {
-		return "", taken, err
-	}
-	last := all[len(all)-1]
-	dir, err = l.store.Find(name, last.ID)
-	return dir, last.Taken, err
+	return btrfs.Open(btrfs.Config{Dir: dir, Log: cfg.Log})
 }

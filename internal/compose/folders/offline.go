@@ -23,8 +23,8 @@ type Offline struct {
 	Out   io.Writer // for the user
 }
 
-// Release makes all folders ordinary ones, with the newest data that can be reached. A daemon that is started later
-// attaches them again.
+// Release makes all folders ordinary ones, with the newest data that can be reached. A folder without such data is an
+// error, and stays as it is. A daemon that is started later attaches them again.
 func (o Offline) Release(ctx context.Context) error {
 	if err := o.unbind(); err != nil {
 		return err
@@ -38,7 +38,8 @@ func (o Offline) Release(ctx context.Context) error {
 			return fmt.Errorf("%s is a live folder: run `rookery down --folders` first", r.Path)
 		}
 		if err := o.one(ctx, r); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("give %s its files back: %w (to give it up, delete %s)", r.Path, err, r.file))
+			failed = errors.Join(failed, fmt.Errorf("%s is still a live folder, and its volume is unchanged: %w. "+
+				"Remove the cause, or give the folder up by deleting %s", printable.Text(r.Path), err, r.file))
 		}
 		for _, kept := range r.kept() {
 			fmt.Fprintf(o.Out, "%s has another version of %s.\n", printable.Text(kept), printable.Text(r.Path))
@@ -103,7 +104,6 @@ func (dir storedFiles) File(_ context.Context, r fileops.Request) (fileops.File,
 
 func (o Offline) release(ctx context.Context, p place, m mount) error {
 	d, outcome := directory{p, program(o.Program), m}, "is an ordinary directory again, with the current data"
-	release := func() error { return d.release(ctx) }
 	if p.record.Phase == covered && !answers(m) {
 		dir, taken, err := o.Local(p.record.VolumeName)
 		d.volume = onDisk{m, dir}
@@ -111,9 +111,8 @@ func (o Offline) release(ctx context.Context, p place, m mount) error {
 		case err != nil:
 			return err
 		case dir == "":
-			outcome = fmt.Sprintf("is gone, because only other peers have its data: get that with `rookery volumes export %s/%s`",
-				p.record.Namespace, p.record.Claim)
-			release = func() error { return d.abandon(ctx) }
+			return fmt.Errorf("no pool of this machine has the data of claim %s/%s, and no other peer serves it now; "+
+				"if one has it, start rookery and run `rookery compose down` in the project", p.record.Namespace, p.record.Claim)
 		case taken.IsZero():
 			outcome = "is an ordinary directory again, with the data that this machine's pods had last. " +
 				"If they have failed over to another peer, that peer has newer data"
@@ -122,7 +121,7 @@ func (o Offline) release(ctx context.Context, p place, m mount) error {
 				". Another peer may have newer data"
 		}
 	}
-	if err := release(); err != nil {
+	if err := d.release(ctx); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(o.Out, "%s %s.\n", printable.Text(p.record.Path), outcome)

@@ -10,6 +10,22 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 )
 
+// A folder whose data is out of reach is not taken apart, so that a later attempt can succeed.
+func TestOfflineKeepsAFolderWithoutData(t *testing.T) {
+	w := newWorld(t, 0)
+	w.write(w.record.Path)
+	w.must(at(w.record, place.cover), w.record.enter(covered))
+	for _, unreachable := range []error{nil, errFault} {
+		err := Offline{
+			Machine: w.machine, Out: io.Discard, Program: os.Executable,
+			Local: func(string) (string, time.Time, error) { return "", time.Time{}, unreachable },
+		}.one(t.Context(), w.record)
+		if err == nil || w.record.Phase != covered || !hasCover(w.record) {
+			t.Errorf("with %v: the error is %v, and the phase %q", unreachable, err, w.record.Phase)
+		}
+	}
+}
+
 func TestOfflineFiles(t *testing.T) {
 	w := newWorld(t, 0)
 	r, theirs := w.record, filepath.Join(w.volume, compose.ClaimedFile)
