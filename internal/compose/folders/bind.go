@@ -66,7 +66,7 @@ func (o Offline) unbind() error {
 	}
 	for _, a := range anchors {
 		if _, err := revoker.EndWrites(a); err != nil {
-			return fmt.Errorf("unmount the folder %s: %w: end that, and run this again", a.Folder, err)
+			return fmt.Errorf("unmount the folder %s: %w: end that or close its files", a.Folder, err)
 		} else if err := a.Remove(); err != nil {
 			return err
 		}
