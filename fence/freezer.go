@@ -66,14 +66,15 @@ func (s System) Resume(group string, until time.Duration) error {
 }
 
 // Unpause leaves no pod paused, so that Podman can end them all: they go on while the lease lasts, and are killed
-// after it. No daemon may run.
+// after it. It resumes the programs that write to live folders too. No daemon may run.
 func (s System) Unpause() error {
 	o, err := s.Order()
 	paused := o.Pausable
-	if o.Pausable = nil; err != nil || len(paused) == 0 {
-		return unlessGone(err)
+	if err != nil || len(paused)+len(o.Folders) == 0 {
+		return errors.Join(unlessGone(err), s.resumeFolders())
 	}
-	err = s.write(o)
+	o.Pausable, o.Folders = nil, nil
+	err = errors.Join(s.write(o), s.resumeFolders())
 	for group := range paused {
 		if err = errors.Join(err, s.Resume(group, o.Until)); s.Uptime() >= o.Until {
 			_, unkilled := s.Kill(group)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -30,14 +31,22 @@ func Guard(dir string, log *slog.Logger) error {
 	}
 	defer lock.Close()
 	endOtherGuards(dir, log)
+	folders, err := newFolderGuard(s)
+	if err != nil {
+		log.Error("what the guard before has paused is not known", "err", err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var pausing sync.WaitGroup
+	defer func() { cancel(); pausing.Wait() }()
+	pausing.Go(func() { folders.run(ctx, log) })
 	dog := &watchdog{}
-	if err := Watch(context.Background(), &watched{Machine: s, dog: dog, log: log}, log); err != nil {
+	if err := Watch(ctx, &watched{Machine: s, dog: dog, log: log}, log); err != nil {
 		return err // the watchdog runs on, for the next guard
 	}
 	return dog.disarm()
 }
 
-// endOtherGuards ends the guard of an earlier version, which would kill the pods that this one pauses.
+// endOtherGuards ends the guard of an earlier version, which pauses no folders, or kills the pods that this one pauses.
 func endOtherGuards(dir string, log *slog.Logger) {
 	commands, _ := filepath.Glob("/proc/[0-9]*/cmdline") // the pattern is valid
 	for _, path := range commands {

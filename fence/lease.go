@@ -34,6 +34,11 @@ type Config struct {
 	Silence func() time.Duration
 	// Restarts is required for [Lease.Restart].
 	Restarts Restarts
+
+	// Folders are the live folders that are mounted directly; known is false after a start. It must not block. nil: none.
+	Folders func() (all []Folder, known bool)
+	// OwnsFolder tells, after Sync, whether a folder's volume is still this peer's. It is required with Folders.
+	OwnsFolder func(context.Context, Folder) (bool, error)
 }
 
 // Pods are those of a peer that must not run twice.
@@ -61,7 +66,8 @@ type Lease struct {
 	order   Order         // as the guard has it; only Run writes it
 	pause   pauseState
 
-	unsynced bool // the last Sync has failed; Run's alone
+	unsynced bool            // the last Sync has failed; Run's alone
+	outdated map[string]bool // [Folder.Outdated] by name; Run's alone
 }
 
 // New returns a lease that nobody holds.
@@ -136,6 +142,7 @@ func (l *Lease) Run(ctx context.Context) error {
 	l.mu.Lock()
 	l.until, l.vouched, l.order = last.Lease, last.Vouched, last // they are this one's
 	l.mu.Unlock()
+	l.outdated = outdatedIn(last)
 	var grace time.Duration // until when pods run that began without a lease; 0: there were none
 	if last.Lease == 0 {
 		grace = last.Until
@@ -151,6 +158,7 @@ func (l *Lease) Run(ctx context.Context) error {
 		case <-timer.C:
 		}
 		pods := l.pods()
+		pods.Any = pods.Any || len(l.folders()) > 0
 		l.mu.Lock()
 		if l.wanted = pods.Any; !l.wanted {
 			l.err = nil
@@ -184,7 +192,7 @@ func (l *Lease) Run(ctx context.Context) error {
 		if err == nil {
 			l.endRestart(ctx)
 		}
-		if _, held := l.Held(); err != nil && (held || len(pods.Pausable) > 0) {
+		if _, held := l.Held(); err != nil && (held || len(pods.Pausable)+len(l.order.Folders) > 0) {
 			timer.Reset(every / 8) // there may be another leader, or another way to it, at any moment
 		} else {
 			timer.Reset(every)
@@ -260,7 +268,7 @@ func (l *Lease) renew(ctx context.Context, pods Pods, grace time.Duration) (guar
 	} else if o.Restart && l.cfg.Restarts.Started() {
 		o.Lease = min(o.Lease, began+Time)
 	}
-	o.Until = cmp.Or(o.Lease, grace)
+	o.Until, o.Folders = cmp.Or(o.Lease, grace), l.folders()
 	if told := l.enforce(o, err == nil); told != nil {
 		return nil, errors.Join(err, told)
 	}
@@ -305,7 +313,7 @@ func (l *Lease) ask(ctx context.Context) error {
 	sync := func() error {
 		err := l.cfg.Sync(ctx)
 		if err == nil {
-			err = l.killReplaced(ctx)
+			err = errors.Join(l.killReplaced(ctx), l.findOutdated(ctx))
 		}
 		l.unsynced = err != nil
 		return err

@@ -50,6 +50,8 @@ type Order struct {
 	Groups []string // directories of control groups
 	// Pausable is [Pods.Pausable]. A guard of an earlier version kills these groups too.
 	Pausable map[string]string `json:",omitempty"`
+	// Folders are paused with the groups. A guard of an earlier version ignores them.
+	Folders []Folder `json:",omitempty"`
 	// Restart says that Lease is from [Lease.Restart].
 	Restart bool `json:",omitempty"`
 	// Vouched is until when [Lease.Vouched] is true for the next daemon.
@@ -70,8 +72,8 @@ type System struct {
 
 var _ Machine = System{}
 
-// Guards that only kill have another lock file, so that they are replaced.
-const orderFile, lockFile = "order.json", "guard.lock"
+// Guards of earlier versions, which pause no folders, have other lock files, so that they are replaced.
+const orderFile, lockFile = "order.json", "guard-3.lock"
 
 // Uptime implements Machine.
 func (System) Uptime() time.Duration {
@@ -102,11 +104,7 @@ func (System) Sleep(ctx context.Context, until time.Duration) error {
 
 // Order implements Machine.
 func (s System) Order() (o Order, err error) {
-	data, err := os.ReadFile(filepath.Join(s.Dir, orderFile))
-	if err == nil {
-		err = json.Unmarshal(data, &o)
-	}
-	if err != nil {
+	if err = s.load(orderFile, &o); err != nil {
 		err = fmt.Errorf("read what the guard was told: %w", err)
 	}
 	return o, err
@@ -122,15 +120,31 @@ func (s System) Tell(o Order) error {
 }
 
 func (s System) write(o Order) error {
-	data, err := json.Marshal(o)
+	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
+		return err
+	}
+	return s.store(orderFile, o)
+}
+
+// store replaces a file of the directory at once.
+func (s System) store(name string, value any) error {
+	data, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	next := filepath.Join(s.Dir, orderFile+".new")
-	if err := errors.Join(os.MkdirAll(s.Dir, 0o700), os.WriteFile(next, data, 0o600)); err != nil {
+	next := filepath.Join(s.Dir, name+".new")
+	if err := os.WriteFile(next, data, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(next, filepath.Join(s.Dir, orderFile))
+	return os.Rename(next, filepath.Join(s.Dir, name))
+}
+
+func (s System) load(name string, value any) error {
+	data, err := os.ReadFile(filepath.Join(s.Dir, name))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(data, value)
 }
 
 // Dismiss implements Machine.

@@ -115,11 +115,13 @@ func (l *Lease) silence() time.Duration {
 
 // keepPaused pauses the pods until the lease is renewed.
 func (l *Lease) keepPaused(ctx context.Context) {
-	defer l.Wanted() // the last Pause may have crossed that renewal
+	defer l.Wanted()       // the last Pause may have crossed that renewal
+	var told time.Duration // the order for which the guard knows of this
 	for first := true; first || backoff.Sleep(ctx, stopAgain); first = false {
 		l.mu.Lock()
 		l.pause.isolated = l.pause.isolated || first
 		isolated, groups := l.pause.isolated, slices.Sorted(maps.Keys(l.order.Pausable))
+		until, folders := l.order.Until, len(l.order.Folders)
 		l.mu.Unlock()
 		if !isolated {
 			return
@@ -127,6 +129,12 @@ func (l *Lease) keepPaused(ctx context.Context) {
 		var err error
 		for _, group := range groups {
 			err = errors.Join(err, pauserOf(l.cfg.Machine).Pause(group))
+		}
+		if guard, is := l.cfg.Machine.(isolator); is && folders > 0 && told != until {
+			told = until
+			if err := guard.isolate(until); err != nil {
+				l.cfg.Log.Warn("live folders take writes until the lease ends", "err", err)
+			}
 		}
 		if first && len(groups) > 0 {
 			l.cfg.Log.Warn("no other peer is heard: pods that must not run twice are paused", "pods", len(groups), "err", err)

@@ -43,7 +43,7 @@ func (l *Lease) Restart(ctx context.Context, vouch time.Duration) {
 
 func (l *Lease) extensible() bool {
 	_, held := l.Held()
-	return held && len(l.order.Groups) > 0
+	return held && len(l.order.Groups)+len(l.order.Folders) > 0
 }
 
 // extend renews the lease, and leaves the guard an order with the times of o.
@@ -58,7 +58,7 @@ func (l *Lease) extend(ctx context.Context, o Order) {
 		err = l.ask(ctx)
 	}
 	if err == nil {
-		o.Until, o.Groups, o.Pausable = o.Lease, l.order.Groups, l.order.Pausable
+		o.Until, o.Groups, o.Pausable, o.Folders = o.Lease, l.order.Groups, l.order.Pausable, l.folders()
 		err = l.enforce(o, true)
 	}
 	if err != nil {

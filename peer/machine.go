@@ -169,6 +169,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		Self: self.Name, Restarts: &lease.Restarts{Store: p.store}, Replicating: p.volumes.Copier.Synced,
 		EachOnce: func(each func(*corev1.Pod, *runtime.Sandbox, bool)) bool { return p.agent.EachOnce(each) },
 		Client:   p.volumes.Client.CoreV1(),
+		Folders:  boundFolders(p),
 		Silence: func() time.Duration {
 			if !p.leases.Replaceable() {
 				return 0

@@ -146,6 +146,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
 			unsavedData(p), p.backupSite.Problems, p.deviceProblems, p.signerProblems, shareProblems(p),
 			p.volumes.Binder.Problems, p.backupSite.PlaceProblems, siteProblems, settingsProblems(p),
+			pausedFolders(p),
 		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {

@@ -55,6 +55,9 @@ type HolderConfig struct {
 	Client   corev1client.CoreV1Interface
 	Silence  func() time.Duration // as in [fence.Config]
 
+	// Folders is as in [fence.Config]. It needs Client and Self.
+	Folders func() (all []fence.Folder, known bool)
+
 	// Restarts is needed for [fence.Lease.Restart], and needs the next two.
 	Restarts *Restarts
 	Self     string
@@ -72,7 +75,7 @@ type Holder struct {
 func NewHolder(cfg HolderConfig) *Holder {
 	h := &Holder{cfg: cfg}
 	lease := fence.Config{
-		Owns: h.owns, Silence: cfg.Silence,
+		Owns: h.owns, Silence: cfg.Silence, Folders: cfg.Folders, OwnsFolder: h.ownsFolder,
 		Renew: h.renew, Sync: cfg.Sync, Pods: h.pods, Machine: cfg.Machine, Log: cfg.Log.With("component", "fence"),
 		Changed: func() {
 			cfg.Agent.OnceChanged()

@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/fence"
 	"github.com/rundigitalplatform/rookery/internal/host/nas"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -80,10 +81,25 @@ func (h *Holder) stayed(ctx context.Context, pod *v1.Pod, v *v1.Volume) (bool, e
 	if name == "" {
 		return true, nil
 	}
+	return h.isAt(ctx, namespace, name, pod.Spec.NodeName)
+}
+
+// ownsFolder implements [fence.Config].
+func (h *Holder) ownsFolder(ctx context.Context, f fence.Folder) (bool, error) {
+	namespace, name, _ := strings.Cut(f.Claim, "/")
+	owns, err := h.isAt(ctx, namespace, name, h.cfg.Self)
+	if apierrors.IsNotFound(err) {
+		return false, nil
+	}
+	return owns, err
+}
+
+// isAt tells whether a claim has a volume that a peer may write to.
+func (h *Holder) isAt(ctx context.Context, namespace, name, peer string) (bool, error) {
 	claim, err := h.cfg.Client.PersistentVolumeClaims(namespace).Get(ctx, name, synced())
 	if err != nil || claim.Spec.VolumeName == "" {
 		return false, err
 	}
 	pv, err := h.cfg.Client.PersistentVolumes().Get(ctx, claim.Spec.VolumeName, synced())
-	return err == nil && (volume.Kind(pv) != volume.KindReplicated || volume.Home(pv) == pod.Spec.NodeName), err
+	return err == nil && (volume.Kind(pv) != volume.KindReplicated || volume.Home(pv) == peer), err
 }

@@ -158,6 +158,7 @@ func (b *Binder) Depart(ctx context.Context, powersOff bool) {
 	b.departed, b.powersOff = time.Now(), powersOff
 	b.mu.Unlock()
 	b.server.cfg.Copier.Changed()
+	b.server.cfg.Lease().Wanted() // see [Binder.Bound]
 	ctx, cancel := context.WithTimeout(ctx, notice+time.Second)
 	defer cancel()
 	for len(b.Volumes()) > 0 && backoff.Sleep(ctx, look/4) {

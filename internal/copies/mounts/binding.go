@@ -165,6 +165,7 @@ func (b *binding) bind(ctx context.Context) (err error) {
 			return err
 		}
 		b.anchor.Store(a)
+		b.server.cfg.Lease().Wanted() // so that the guard learns of it
 	}
 	if same, err := a.Is(g.dir); err != nil || !same {
 		b.replaced = err == nil

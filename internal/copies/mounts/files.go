@@ -215,6 +215,9 @@ func (s *Server) write(ctx context.Context, pv *v1.PersistentVolume, r fileops.R
 	if err != nil {
 		return f, err
 	}
+	if err := g.awaitPeers(ctx); err != nil {
+		return f, err
+	}
 	if err := s.enter(ctx, name); err != nil {
 		return f, err
 	}

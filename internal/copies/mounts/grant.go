@@ -38,6 +38,8 @@ type grant struct {
 	fenced func() error   // why another peer may have the volume by now
 	yields func() error   // why the session is in the way
 	undo   []func() error // in the order of acquisition
+
+	isolated func() bool // whether this peer has paused its pods early; nil: the volume needs no lease
 }
 
 // opener fills a grant, which is to be released after an error too.
@@ -159,14 +161,12 @@ func (s *Server) yields(pv *v1.PersistentVolume) error {
 
 // lease waits for the lease, if a pod with the claim would need it.
 func (s *Server) lease(ctx context.Context, claim *v1.ObjectReference, g *grant) error {
-	source := v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name}}
-	pod := &v1.Pod{Spec: v1.PodSpec{NodeName: s.cfg.Self, Volumes: []v1.Volume{{VolumeSource: source}}}}
-	pod.Namespace = claim.Namespace
-	lease := s.cfg.Lease()
+	pod, lease := s.podWith(claim.Namespace, claim.Name), s.cfg.Lease()
 	needed := lease.Applies(pod)
 	if needed {
 		s.leased.Add(1)
 		g.undo = append(g.undo, func() error { s.leased.Add(-1); return nil })
+		g.isolated = lease.Isolated
 		lease.Wanted()
 	}
 	turn, held := lease.Held()

@@ -33,6 +33,7 @@ import (
 type Lease interface {
 	Applies(*v1.Pod) bool
 	Held() (turn int, held bool)
+	Isolated() bool
 	Wanted()
 }
 

@@ -130,6 +130,10 @@ func (s *session) relay(ctx context.Context, end func(error), requests <-chan mo
 // exchange returns neither a reply nor an error if the session has ended before the request was begun.
 func (s *session) exchange(ctx context.Context, end func(error), request mountwire.Frame) (_ mountwire.Frame, err error) {
 	if request.Kind() != mountwire.Query {
+		if err := s.grant.awaitPeers(ctx); err != nil {
+			end(err)
+			return nil, nil
+		}
 		if s.gate.enter(ctx, s.volume) != nil {
 			return nil, nil
 		}

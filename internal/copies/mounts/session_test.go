@@ -18,6 +18,7 @@ type rig struct {
 	gate
 	client, server             net.Conn
 	expired, leaving, released atomic.Bool
+	isolated                   atomic.Bool
 }
 
 func inSession(t *testing.T, test func(*rig)) {
@@ -31,6 +32,7 @@ func inSession(t *testing.T, test func(*rig)) {
 		s := &session{conn: conn, in: conn, gate: &r.gate, volume: "v"}
 		go s.run(t.Context(), func(_ context.Context, g *grant) error {
 			g.server, g.fenced, g.yields = files, when(&r.expired, errLease), when(&r.leaving, lifecycle.ErrLeaving)
+			g.isolated = r.isolated.Load
 			g.undo = append(g.undo, func() error { r.released.Store(true); return nil })
 			return nil
 		})
@@ -86,6 +88,23 @@ func TestNothingIsAcknowledgedWithoutTheLease(t *testing.T) {
 	inSession(t, func(r *rig) {
 		r.expired.Store(true)
 		r.ask(mountwire.Query, nothing)
+		r.gets(r.client, mountwire.Ended)
+	})
+}
+
+func TestChangesWaitWhileThePeerIsIsolated(t *testing.T) {
+	inSession(t, func(r *rig) {
+		r.isolated.Store(true)
+		r.ask(mountwire.Query, mountwire.Query)
+		r.answer(mountwire.Reply)
+		r.ask(mountwire.Change, nothing)
+		r.isolated.Store(false)
+		r.gets(r.server, mountwire.Change)
+		r.answer(mountwire.Reply)
+
+		r.isolated.Store(true)
+		r.ask(mountwire.Change, nothing)
+		r.expired.Store(true)
 		r.gets(r.client, mountwire.Ended)
 	})
 }

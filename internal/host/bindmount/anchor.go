@@ -146,8 +146,9 @@ func (a *Anchor) Show(path, source string) error {
 	}
 	attr := unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_RDONLY}
 	switch top := byID(table, int(x.Mnt_id)); {
+	case top != nil && a.isShield(table, top):
 	case top != nil && a.isCopy(top) && isStacked(table, top):
-		if strings.HasPrefix(top.Options, "ro") { // a daemon was killed as it took this away
+		if isReadOnly(top) { // a daemon was killed as it took this away
 			err = setPrivate(target, attr)
 		}
 	case top == nil || top.Mountpoint != path || top.FSType != fuseType || top.Source != source:

@@ -55,6 +55,11 @@ func (r *Revoker) recall(a *Anchor, blocking func(InUse) InUse) (used bool, _ er
 
 func (r *Revoker) revokeAll(a *Anchor, hide bool) error {
 	return inNamespaces(func(table []*mountinfo.Info) (failed error) {
+		for _, m := range table {
+			if a.isShield(table, m) {
+				failed = errors.Join(failed, removeShield(m))
+			}
+		}
 		for _, m := range slices.Backward(table) { // inner mounts first
 			if !a.isCopy(m) || hide && !isStacked(table, m) {
 				continue
@@ -72,8 +77,8 @@ var errWritten = errors.New("a file is open for writing, perhaps by a loop devic
 // revoke runs on a thread of [inNamespaces]. A mount without FUSE below it is sealed, or it would leave an empty directory.
 func (r *Revoker) revoke(m *mountinfo.Info, stacked, force bool) error {
 	fd, x, err := openMount(m.Mountpoint)
-	if slices.Contains([]error{unix.ENOENT, unix.ENOTDIR, unix.ELOOP, unix.ENOTCONN}, err) {
-		return nil // no path leads to it
+	if isUnreachable(err) {
+		return nil
 	} else if err != nil {
 		return err
 	}
@@ -88,7 +93,7 @@ func (r *Revoker) revoke(m *mountinfo.Info, stacked, force bool) error {
 	case err != nil && err != unix.EBUSY:
 		return err
 	}
-	path := fmt.Sprint("thread-self/fd/", fd)
+	path := pathOf(fd)
 	defer r.denyOpens(path)
 	if stacked && unix.Unmount(path, unix.MNT_DETACH) == nil { // a user namespace locks its mounts together
 		return nil

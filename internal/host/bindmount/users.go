@@ -93,12 +93,17 @@ func (a *Anchor) users(revoked bool) (all InUse, _ error) {
 			var fs unix.Statfs_t
 			writes = writes || unix.Statfs(proc+"/cwd", &fs) == nil && fs.Flags&unix.ST_RDONLY == 0
 		}
-		if pid, _ := strconv.Atoi(filepath.Base(proc)); (uses || writes) && pid != os.Getpid() {
-			name, _ := os.ReadFile(proc + "/comm")
-			all = append(all, User{pid, parentOf(proc), printable.Text(string(bytes.TrimSpace(name))), writes})
+		if (uses || writes) && filepath.Base(proc) != strconv.Itoa(os.Getpid()) {
+			all = append(all, userOf(proc, writes))
 		}
 	}
 	return all, nil
+}
+
+func userOf(proc string, writes bool) User {
+	pid, _ := strconv.Atoi(filepath.Base(proc))
+	name, _ := os.ReadFile(proc + "/comm") // it may have ended
+	return User{pid, parentOf(proc), printable.Text(string(bytes.TrimSpace(name))), writes}
 }
 
 // parentOf is 0 for a process that has ended.

@@ -1,0 +1,52 @@
+package peer
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
+)
+
+// boundFolders implements [fence.Config.Folders].
+func boundFolders(p *Peer) func() ([]fence.Folder, bool) {
+	runDir := folder.Machine(p.cfg.DataDir).RunDir()
+	return func() (all []fence.Folder, known bool) {
+		bound, known := p.volumes.Binder.Bound()
+		for _, b := range bound {
+			all = append(all, fence.Folder{RunDir: runDir, Name: b.Anchor, Claim: b.Claim, Fenced: b.Fenced})
+		}
+		return all, known
+	}
+}
+
+// pausedFolders tells of the folders that the guard has paused.
+func pausedFolders(p *Peer) func() []adminwire.Problem {
+	guard := fence.System{Dir: fence.Dir(p.cfg.DataDir)}
+	return func() []adminwire.Problem {
+		problem := func(what, do string) []adminwire.Problem {
+			return []adminwire.Problem{adminwire.OnPeer(p.id.Name(), "folders/paused", adminwire.Warning, what, do)}
+		}
+		pause, err := guard.FolderPause()
+		if err != nil {
+			return problem(fmt.Sprintf("it is not known whether live folders are paused: %v", err), "see the log in "+guard.Dir)
+		} else if len(pause.Folders) == 0 {
+			return nil
+		}
+		var claims []string
+		for _, f := range pause.Folders {
+			claims = append(claims, f.Claim)
+		}
+		what := fmt.Sprintf("the live folders of %s take no writes, because this peer has lost contact with the majority "+
+			"or is unfit, and a failover would lose them", strings.Join(claims, ", "))
+		if pause.Programs != "" {
+			what += "; these programs have files open for writing, and are paused: " + pause.Programs
+		}
+		if pause.Failure != "" {
+			what += "; this has failed: " + pause.Failure
+		}
+		return problem(what, "reconnect or repair this peer: the programs then go on, or are ended if the volume has "+
+			"failed over. To go on without the cluster, run `rookery down --folders`")
+	}
+}
