@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 )
@@ -13,7 +16,7 @@ import (
 func boundFolders(p *Peer) func() ([]fence.Folder, bool) {
 	runDir := folder.Machine(p.cfg.DataDir).RunDir()
 	return func() (all []fence.Folder, known bool) {
-		bound, known := p.volumes.Binder.Bound()
+		bound, known := p.volumes.Binder.Bound(podsByClaim(p))
 		for _, b := range bound {
 			all = append(all, fence.Folder{RunDir: runDir, Name: b.Anchor, Claim: b.Claim, Fenced: b.Fenced})
 		}
@@ -21,7 +24,23 @@ func boundFolders(p *Peer) func() ([]fence.Folder, bool) {
 	}
 }
 
-// pausedFolders tells of the folders that the guard has paused.
+// podsByClaim are the pods that have or await each NAMESPACE/NAME; nil: they are not known. It is empty on a peer without
+// bind mounts, which is asked every two seconds too.
+func podsByClaim(p *Peer) map[string][]*corev1.Pod {
+	pods := map[string][]*corev1.Pod{}
+	add := func(pod *corev1.Pod, refs []string, _ bool) {
+		for _, ref := range refs {
+			claim := claimref.Key(ref, pod.Namespace)
+			pods[claim] = append(pods[claim], pod)
+		}
+	}
+	if len(p.volumes.Binder.Volumes()) > 0 && !p.agent.ClaimUsers(add) {
+		return nil
+	}
+	return pods
+}
+
+// pausedFolders reports the folders that the guard has paused.
 func pausedFolders(p *Peer) func() []adminwire.Problem {
 	guard := fence.System{Dir: fence.Dir(p.cfg.DataDir)}
 	return func() []adminwire.Problem {

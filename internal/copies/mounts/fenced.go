@@ -38,27 +38,32 @@ type Bound struct {
 	Fenced bool   // it has to take no writes while this peer has no lease
 }
 
-// Bound returns the folders with a bind mount, sorted. It does not block. known is false until this peer has had a
-// quorum. A peer that departs has none: no daemon would resume their programs, which a shutdown has to end.
-func (b *Binder) Bound() (all []Bound, known bool) {
+// Bound returns the folders with a bind mount, sorted. pods are this peer's by their claims; nil: they are not known.
+// It does not block. known is false until this peer has had a quorum. A peer that departs has no folders: no daemon
+// would resume their programs, which a shutdown has to end.
+func (b *Binder) Bound(pods map[string][]*v1.Pod) (all []Bound, known bool) {
 	cfg := &b.server.cfg
 	if departing, _ := b.departure(); departing {
 		return nil, true
-	} else if !cfg.Copier.Synced() {
+	} else if pods == nil || !cfg.Copier.Synced() {
 		return nil, false
 	}
 	for _, one := range b.all() {
-		a := one.anchor.Load()
-		if a == nil {
-			continue
+		if a := one.anchor.Load(); a != nil {
+			_, pv := one.objects()
+			standIn := b.server.podWith(one.claim.Namespace, one.claim.Claim)
+			all = append(all, Bound{a.Folder, one.name(), isFenced(pv, pods[one.name()], standIn, cfg.Lease().Applies)})
 		}
-		_, pv := one.objects()
-		fenced := pv != nil && cfg.Lease().Applies(b.server.podWith(one.claim.Namespace, one.claim.Claim))
-		if fenced && len(volume.Copies(pv)) == 0 { // nothing can take over, so it is paused only together with a pod
-			_, _, fenced = cfg.Copier.Standing(a.Volume)
-		}
-		all = append(all, Bound{a.Folder, one.name(), fenced})
 	}
 	slices.SortFunc(all, func(x, y Bound) int { return strings.Compare(x.Anchor, y.Anchor) })
 	return all, true
+}
+
+// isFenced tells whether a folder needs the lease. It does if one of its pods does. Without pods it does if a pod would,
+// and a copy can take over.
+func isFenced(pv *v1.PersistentVolume, pods []*v1.Pod, standIn *v1.Pod, needsLease func(*v1.Pod) bool) bool {
+	if len(pods) > 0 {
+		return slices.ContainsFunc(pods, needsLease)
+	}
+	return pv != nil && len(volume.Copies(pv)) > 0 && needsLease(standIn)
 }
