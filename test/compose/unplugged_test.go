@@ -7,13 +7,14 @@ import (
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
-// Each writer numbers its writes, and notes in NAME.acks those that have succeeded. One keeps its file open.
+// Each writer numbers its writes, and notes in NAME.acks those that have succeeded. One keeps its file open. The other
+// opens it in a child, so it goes on even if the pause catches that child with the file open, and the failover ends it.
 const hostWriters = `
 cp "$(command -v bash)" keeps-open
 writer() { (setsid "$1" -c "$3; until test -e stop; do ((++n)); $4 && echo \$n >>$2.acks; sleep 0.1 3>&-; done" || :
   touch $2.ended) >/dev/null 2>&1 </dev/null & }
 writer ./keeps-open open 'exec 3>>data/open' 'echo $n >&3'
-writer bash anew : 'echo $n >>data/anew'
+writer bash anew : '(echo $n >>data/anew)'
 await test -s open.acks -a -s anew.acks`
 
 // A cut-off peer's folder acknowledges no write from its pause on, unless the volume that has failed over gets it.
