@@ -43,7 +43,7 @@ type Info struct {
 	SecretsKeys []string `json:"secretsKeys,omitempty"`
 	// Scheduled: the schedule made it, and may delete it. Otherwise a person did, or a program that did not tell.
 	Scheduled bool `json:"scheduled,omitempty"`
-	// Series is the value of [SeriesKey], in a scheduled backup.
+	// Series is the value of [SeriesKey]. Earlier versions wrote it only into scheduled backups.
 	Series string `json:"series,omitempty"`
 	// Volumes are those whose files follow the state, or are in Restic.
 	Volumes []Volume `json:"volumes,omitempty"`

@@ -49,6 +49,12 @@ func (i Info) InSeries(name string) bool {
 	return IsOf(i.Cluster, name) && strings.HasSuffix(strings.TrimSuffix(name, Encrypted), scheduledIn(i.Series)+Suffix)
 }
 
+// SeriesOf returns the series in the name of a scheduled backup; "": its cluster was never restored, or it is none.
+func SeriesOf(name string) string {
+	_, series, _ := strings.Cut(strings.TrimSuffix(strings.TrimSuffix(name, Encrypted), Suffix), scheduled+".")
+	return series
+}
+
 // Old are the names of a cluster's backups that are more than keep, the oldest first. names may have others, which are left alone.
 func Old(names []string, cluster string, keep int) []string {
 	var ours []string

@@ -28,7 +28,7 @@ func newOperations(ctx context.Context, p *Peer) operations {
 	}
 	o.routes = storage.New(ctx, storage.Config{
 		Self: self, Caller: caller.New(p.api), Volumes: p.volumes.Admin(), Files: p.volumes, Site: p.backupSite,
-		Take: p.taker.Take, ClusterID: p.taker.ClusterID, SecretsKeys: p.keys.Keys, Log: o.Log,
+		Take: p.taker.Take, ClusterID: p.taker.ClusterID, Series: p.taker.Series, SecretsKeys: p.keys.Keys, Log: o.Log,
 		Operations: o.Store, API: api, Stores: p.volumes.Copier, Alive: o.alive, Leader: p.store.Leader,
 		Scrub: p.volumes.Copier.Scrub, Aliases: p.volumes.Survey.Aliases,
 		Damaged: func() (map[string]string, error) { return schedule.Damaged(p.store) },

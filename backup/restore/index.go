@@ -20,6 +20,8 @@ type Index struct {
 	Claims []string `json:"claims"`
 	// Unsettled are those of them that were in an update or a restore when the backup began.
 	Unsettled []string `json:"unsettled,omitempty"`
+	// Series is [backup.Info.Series].
+	Series string `json:"series,omitempty"`
 }
 
 // Index reads the backup up to the end of its state, so the size of its volumes does not matter.
@@ -42,6 +44,7 @@ func (f File) Index(ctx context.Context) (Index, error) {
 	}
 	_, err = backup.Scan(budget, f.Key, backup.Visitor{
 		Info: func(info backup.Info) {
+			index.Series = info.Series
 			for _, v := range info.Volumes {
 				if v.Lacks != "" || slices.Contains(missing, v.Name) {
 					continue

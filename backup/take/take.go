@@ -60,6 +60,14 @@ func (t *Taker) ClusterID() (string, error) {
 	return hex.EncodeToString(pin[:4]), nil
 }
 
+// Series is the value of [backup.SeriesKey].
+func (t *Taker) Series() string {
+	if kv, _ := t.cfg.Store.Get(backup.SeriesKey); kv != nil {
+		return string(kv.Value)
+	}
+	return ""
+}
+
 // Take returns the cluster's state, as new as can be had within some seconds, its identity and, if keys is set, the
 // keys of its Secrets. It names the images that no registry has: see [backup.Backup.SaveImages].
 func (t *Taker) Take(ctx context.Context, keys bool) (*backup.Backup, error) {
@@ -73,6 +81,7 @@ func (t *Taker) Take(ctx context.Context, keys bool) (*backup.Backup, error) {
 		Cluster: id, Made: time.Now().UTC().Truncate(time.Second), Version: t.cfg.Version,
 		Island: t.cfg.Store.Sync(quorum) != nil,
 	}}
+	b.Series = t.Series()
 	bundle, err := t.cfg.Identity.Bundle(nil)
 	if err != nil {
 		return nil, err

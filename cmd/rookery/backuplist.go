@@ -31,6 +31,8 @@ type listedBackup struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Damaged: the schedule has not read it back as it was written.
 	Damaged bool `json:"damaged,omitempty"`
+	// Foreign: another cluster has made it, or a copy of this one. Only the site's own list tells.
+	Foreign bool `json:"foreign,omitempty"`
 }
 
 func backupListCommand() *cobra.Command {
@@ -103,6 +105,8 @@ func printBackups(out io.Writer, store string, all []listedBackup) error {
 		size, note := units.BytesSize(float64(f.Bytes)), ""
 		if f.Damaged {
 			note = "\tDAMAGED: use another; `rookery backup verify` says what is intact"
+		} else if f.Foreign {
+			note = "\tof another cluster, or of a restored copy of this one"
 		} else if f.Incomplete {
 			note = "\tincomplete: `rookery backup verify` says what it lacks"
 		}

@@ -43,7 +43,7 @@ type backupFile struct {
 	Made       time.Time `json:"made"`
 	Scheduled  bool      `json:"scheduled"`
 	Encrypted  bool      `json:"encrypted"`
-	Foreign    bool      `json:"foreign"` // of another cluster
+	Foreign    bool      `json:"foreign"` // of another cluster, or of a copy of this one
 	Incomplete bool      `json:"incomplete,omitempty"`
 	Stored     time.Time `json:"stored"`
 	Damaged    bool      `json:"damaged,omitempty"` // it was not read back as it was written
@@ -87,6 +87,10 @@ func (s *Server) backups(ctx context.Context, to schedule.Settings) (backupList,
 			Encrypted: strings.HasSuffix(f.Name, backup.Encrypted), Foreign: !backup.IsOf(cluster, f.Name),
 			Incomplete: incomplete[f.Name], Stored: f.At.UTC(), Damaged: damaged[f.Name] != "",
 		})
+	}
+	own := s.lineage(list.Items)
+	for i, f := range list.Items {
+		list.Items[i].Foreign = f.Foreign || f.Scheduled && own.excludes(backup.SeriesOf(f.Name), f.Made)
 	}
 	slices.SortStableFunc(list.Items, func(a, b backupFile) int { return b.Made.Compare(a.Made) })
 	return list, nil

@@ -64,6 +64,7 @@ func (s *Server) readCatalog(ctx context.Context, to schedule.Settings) (all []r
 	}
 	earlier, _ := s.catalog.indexes.Load().(map[backupFile]restore.Index)
 	known := map[backupFile]restore.Index{}
+	own := s.lineage(list.Items)
 	for _, f := range slices.DeleteFunc(list.Items, func(f backupFile) bool { return f.Foreign || f.Damaged }) {
 		saved, cached := earlier[f]
 		if !cached {
@@ -73,6 +74,9 @@ func (s *Server) readCatalog(ctx context.Context, to schedule.Settings) (all []r
 			}
 		}
 		known[f] = saved
+		if saved.Series != "" && own.excludes(saved.Series, f.Made) { // the name of a manual backup does not tell
+			continue
+		}
 		all = append(all, restorepoint.BackupFile{
 			Name: f.Name, Place: list.To, Made: f.Made, Scheduled: f.Scheduled, Claims: saved.Claims, Unsettled: saved.Unsettled,
 		})

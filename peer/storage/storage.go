@@ -65,6 +65,8 @@ type Config struct {
 	Site schedule.Site
 	// Damaged is [schedule.Damaged]. It may be nil.
 	Damaged func() (map[string]string, error)
+	// Series is the value of [backup.SeriesKey]. nil: the cluster was never restored.
+	Series func() string
 	// Leader is "" while there is none.
 	Leader func() string
 	// Aliases are those of the claims that exist, and of the deleted ones of some kept data. It may be nil.
