@@ -33,7 +33,9 @@ type JoinHandler struct {
 	Keys func() ([]byte, error)
 	// Settings are the site's, encoded. nil: there are none.
 	Settings func() ([]byte, error)
-	Log      *slog.Logger
+	// Refusal is the answer to every joiner that has a token. nil: peers may join.
+	Refusal error
+	Log     *slog.Logger
 
 	// Guessing 160 bits is hopeless at any rate; limit keeps the log and the leader from being flooded.
 	limit throttle.Limit
@@ -85,6 +87,9 @@ func (h *JoinHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *JoinHandler) join(ctx context.Context, req joinRequest, from netip.Addr) (*joinResponse, error) {
 	if err := h.Tokens.Verify(ctx, req.Token); err != nil {
 		return nil, err
+	}
+	if h.Refusal != nil {
+		return nil, fmt.Errorf("%w: %w", ErrJoinRequest, h.Refusal)
 	}
 	if !req.Address.IsValid() {
 		req.Address = from

@@ -58,6 +58,8 @@ type PortConfig struct {
 	Log     *slog.Logger
 	// Console returns the certificate for a browser, or nil for a client that is shown the peer's own. May be nil.
 	Console func(*tls.ClientHelloInfo) *tls.Certificate
+	// Alone refuses all other peers, and tells none that it has been removed. It is for a copy of a cluster that still runs.
+	Alone bool
 }
 
 // Port is the one TCP port of a peer: TLS, told apart by ALPN. Raft and store
@@ -169,6 +171,9 @@ func (p *Port) known(name, fingerprint string, err error) error {
 }
 
 func (p *Port) check(name, fingerprint string) error {
+	if p.cfg.Alone && fingerprint != p.cfg.Identity.Fingerprint() {
+		return fmt.Errorf("%s is not heard: this machine is a copy of its cluster", name)
+	}
 	if p.cfg.Allowed != nil && !p.cfg.Allowed(name, fingerprint) {
 		return fmt.Errorf("%s: %w", name, ErrRemoved)
 	}

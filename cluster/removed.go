@@ -24,7 +24,7 @@ var errSelfRemoved = fmt.Errorf("this %w from its cluster: type `rookery reset` 
 
 // removedAsks tells whether a connection is that question of a removed peer.
 func (p *Port) removedAsks(cs *tls.ConnectionState) bool {
-	if cs.NegotiatedProtocol != protocolReach {
+	if cs.NegotiatedProtocol != protocolReach || p.cfg.Alone {
 		return false
 	}
 	name, fingerprint, _ := p.cfg.Identity.VerifyPeer(cs) // its CA may have ended since
