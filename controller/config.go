@@ -127,6 +127,8 @@ type Config struct {
 	// SiteAddresses are those at which published ports answer, and ReservedAddresses those that no Service gets.
 	// Members tells that they answer anew. nil: there are none.
 	SiteAddresses, ReservedAddresses func() []netip.Addr
+	// WithholdShares leaves the directories of claims on a NAS as they are: none is made, and none is deleted.
+	WithholdShares bool
 	// Logger is required.
 	Logger *slog.Logger
 }

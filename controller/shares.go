@@ -78,7 +78,7 @@ func runShareProvisioner(ctx context.Context, e *env) error {
 		env: e, client: client, claims: claims.Lister(), volumes: volumes.Lister(), classes: classes.Lister(), wake: w,
 		events: events,
 		tasks:  map[types.UID]*shareTask{},
-		mounter: &nas.Mounter{Secrets: func(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
+		mounter: &nas.Mounter{Withhold: e.cfg.WithholdShares, Secrets: func(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
 			return client.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
 		}},
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/host/nas"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
@@ -114,6 +115,9 @@ func (w *worker) setupVolumes(ctx context.Context) error {
 	defer w.mu.Unlock()
 	if err == nil {
 		w.files.ready = true
+	}
+	if w.setup.withheld = nil; errors.Is(err, nas.ErrWithheld) {
+		w.setup.withheld = err
 	}
 	if w.files.renew != nil {
 		w.files.renew.Stop()

@@ -156,6 +156,7 @@ func New(cfg Config) (*Agent, error) {
 	a.mounts.UseCertificates(a.certs)
 	a.objects = newObjects(cfg.Client, a.mounts.PodDir, cfg.Secrets)
 	a.mounts.UseSecrets(a.objects.unkeptSecret)
+	a.mounts.WithholdShares(cfg.WithholdShares)
 	a.followed = newFollowed(cfg.Client, a.objects.news, a.filesChanged)
 	a.objects.read = a.followed.read
 	table, err := devices.New(cfg.Resources.Devices)

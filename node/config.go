@@ -122,6 +122,8 @@ type Config struct {
 	DockerSocket func() ([]byte, error)
 	// FileTools is the [runtime.ExecOptions.Program] of the command [carried.FileTools]; nil: this peer has none.
 	FileTools func() (*os.File, error)
+	// WithholdShares holds back the pods that would mount a share, or a path of this machine that is on one.
+	WithholdShares bool
 	// Resync is how often everything is compared although no event came, by default 60 s.
 	Resync time.Duration
 	// Resources are what pods may use of the machine.

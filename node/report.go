@@ -6,6 +6,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/node/status"
@@ -85,6 +86,9 @@ func (w *worker) reportContainer(c *v1.Container, now time.Time) status.Containe
 	}
 	if w.setup.refusal != nil && k.Ended == nil {
 		k.Waiting = &v1.ContainerStateWaiting{Reason: "CreateContainerConfigError", Message: w.setup.refusal.Error()}
+	}
+	if w.setup.withheld != nil {
+		k.Waiting = &v1.ContainerStateWaiting{Reason: string(health.HeldBack), Message: w.setup.withheld.Error()}
 	}
 	if !w.ending.halt.Since.IsZero() && k.Ended != nil {
 		k.Waiting = nil

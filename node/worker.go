@@ -65,6 +65,7 @@ type setup struct {
 	failures int       // of such actions in a row
 	doubted  bool      // see [worker.doubtMachine]
 	refusal  error     // of the last sandbox, if it is the pod's fault
+	withheld error     // why its volumes were not set up, if that is a share which is withheld
 
 	doublings int // see startContext
 }

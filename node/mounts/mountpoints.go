@@ -36,7 +36,10 @@ type podPath struct {
 
 // reachPath fails unless the file system that a volume's path of the machine belongs on is mounted, and answers.
 func (m *Manager) reachPath(ctx context.Context, pod *v1.Pod, v *v1.Volume, path string) error {
-	if err := m.reach(ctx, path); err != nil || mountsItself(pod, v) {
+	if err := m.reach(ctx, path); err != nil {
+		return err
+	}
+	if err := m.withheld(path); err != nil || mountsItself(pod, v) {
 		return err
 	}
 	err := m.points.check(path)

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 	"github.com/rundigitalplatform/rookery/internal/host/nas"
 )
 
@@ -19,6 +20,22 @@ import (
 // and are all of the pod's namespace. Call it before Setup.
 func (m *Manager) UseSecrets(read func(ctx context.Context, namespace, name string) (*v1.Secret, error)) {
 	m.shares.Secrets = read
+}
+
+// WithholdShares has Setup fail with [nas.ErrWithheld] for a volume that is on a share, also by a path of this machine.
+// Call it before Setup.
+func (m *Manager) WithholdShares(withhold bool) { m.shares.Withhold = withhold }
+
+// withheld is [nas.ErrWithheld] if shares are withheld, and a path of this machine leads to one.
+func (m *Manager) withheld(path string) error {
+	if !m.shares.Withhold {
+		return nil
+	}
+	share, err := mountpoint.Share(path)
+	if share != "" {
+		return fmt.Errorf("%s leads to the share at %s: %w", path, share, nas.ErrWithheld)
+	}
+	return err
 }
 
 // ShareFaults reports the NFS and SMB shares of pods that hang or fail, and the mounts of the machine that pods wait for.

@@ -69,6 +69,8 @@ func (o obstacle) problem(subject string, pod metav1.Object) admin.Problem {
 			command("delete pod", pod)+". With `restart: unless-stopped` it restarts by itself"
 	case o.reason == health.CrashLoop:
 		p.See, p.Do = admin.SeeLogs, "read why it crashed: "+crashes
+	case o.reason == health.HeldBack:
+		p.Do = "nothing: it starts if `rookery backup promote` makes this copy the site"
 	case o.reason == missingObject:
 		p.Do = missingAdvice(describe)
 	case o.reason != "" && o.reason != health.Unhealthy: // a health check may print anything

@@ -1,6 +1,7 @@
 package nas
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -124,5 +125,20 @@ func TestAClaimWaitsForTheDirectoryOfItsNamesake(t *testing.T) {
 	err = new(Mounter).Make(t.Context(), next, []*v1.PersistentVolume{old.Volume})
 	if !strings.Contains(fmt.Sprint(err), "still belongs to PersistentVolume pvc-1") {
 		t.Error(err)
+	}
+}
+
+func TestAWithheldShareIsNotAsked(t *testing.T) {
+	asked := filepath.Join(t.TempDir(), "asked")
+	useHelper(t, "touch "+asked)
+	order, err := Provision(claimOf("shop", "a", "x"), classOf("server=nas.invalid share=/x"))
+	must(t, err)
+	m := &Mounter{Withhold: true}
+	for verb, err := range map[string]error{
+		"mount": m.Mount(t.Context(), order.share, t.TempDir(), "a"), "make": m.Make(t.Context(), order, nil),
+	} {
+		if _, missing := os.Stat(asked); !errors.Is(err, ErrWithheld) || missing == nil {
+			t.Errorf("%s: %v; the helper has run: %t", verb, err, missing == nil)
+		}
 	}
 }

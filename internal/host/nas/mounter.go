@@ -20,6 +20,9 @@ const (
 	detachTime = 2 * time.Second
 )
 
+// ErrWithheld is why a [Mounter] that withholds shares mounts none.
+var ErrWithheld = errors.New("this is a rehearsal of a restore, which mounts none of the site's shares")
+
 // Secrets reads a Secret from the API.
 type Secrets func(ctx context.Context, namespace, name string) (*v1.Secret, error)
 
@@ -27,6 +30,8 @@ type Secrets func(ctx context.Context, namespace, name string) (*v1.Secret, erro
 // called concurrently, one at a time for a mount point. The zero value mounts shares that need no Secret.
 type Mounter struct {
 	Secrets Secrets
+	// Withhold has every use of a share fail with [ErrWithheld], before its server is asked.
+	Withhold bool
 
 	mounts, making, retiring calls
 	watch                    watch
@@ -48,6 +53,9 @@ func (m *Mounter) Mount(ctx context.Context, s Share, dir, user string) error {
 }
 
 func (m *Mounter) mount(ctx context.Context, s Share, dir string) error {
+	if m.Withhold {
+		return fmt.Errorf("%s is not mounted: %w", s, ErrWithheld)
+	}
 	var l login
 	if s.Secret != nil {
 		if m.Secrets == nil {

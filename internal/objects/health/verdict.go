@@ -43,6 +43,7 @@ const (
 	Exited        Reason = "Exited"      // a container has failed, and its restart policy leaves it so
 	Unhealthy     Reason = "Unhealthy"   // by Docker's health check
 	Fenced        Reason = "Fenced"
+	HeldBack      Reason = "HeldBack" // a rehearsal does not let the pod mount a share
 	invalidImage  Reason = "InvalidImageName"
 )
 
@@ -144,7 +145,7 @@ func (p Patience) allOfContainer(pod *corev1.Pod, c corev1.ContainerStatus) []Ve
 	case v.Reason.LacksImage(): // then an earlier end was of another image
 		v.Grade, v.Why = Blocked, strings.TrimSuffix("the image "+c.Image+" cannot be pulled: "+waits.Message, ": ")
 		return []Verdict{v}
-	case strings.Contains(waits.Reason, "Err"):
+	case strings.Contains(waits.Reason, "Err") || v.Reason == HeldBack:
 		v.Grade, v.Why = Blocked, fmt.Sprintf("container %s cannot start: %s", c.Name, waits.Message)
 	case v.Reason != "" || waits.Message != "":
 		v.Grade, v.Why = Waiting, fmt.Sprintf("container %s: %s", c.Name, waits.Message)
