@@ -78,6 +78,7 @@ var annexes = map[string][]string{
 	"volume/transfer":       {"blobstore"},                                                                    // archives are stored elsewhere
 
 	"internal/backup/backups":     {"blobstore", "keyring", "raftstore", "volume", "internal/apiserver/reply"}, // stores and serves the schedule
+	"internal/backup/rehearsal":   {"cluster", "keyring", "raftstore", "internal/apiserver/reply"},             // finds the peers of a backup; serves the promotion
 	"internal/backup/wholesite":   {"compose", "keyring", "rebalance", "volume"},                               // brings back projects and volumes, and has them spread
 	"internal/cluster/siteconfig": {"keyring", "raftstore"},                                                    // stores the site's settings
 	"internal/compose/folders":    {"cluster", "follow", "runtime", "internal/apiserver/reply"},                // follows claims; a mount may ask any peer

@@ -34,6 +34,7 @@ func consoleRoutes(p *Peer, own *admin.Server, off switchoff.Site) http.Handler 
 	// Volumes and backups.
 	p.operations.routes.Register(mux)
 	p.backupSite.Register(mux)
+	rehearsalRoutes(p).Register(mux)
 	p.volumes.Mounts.Register(mux, as.Allowed)
 
 	// Machines, Sources and alerts.

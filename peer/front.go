@@ -7,6 +7,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/console"
+	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/machines/bundle/trust"
 	"github.com/rundigitalplatform/rookery/peer/access"
@@ -34,7 +35,7 @@ func (p *Peer) serve(ctx context.Context) error {
 		Backup: p.taker.Take, Volumes: p.volumes.Admin(), History: p.history.Admin(),
 		TryPod: p.agent.TryPod, Answers: p.rollouts.Counted, Log: p.log.With("component", "http"),
 
-		Status:  func(ctx context.Context) admin.Status { return p.collector.Status(ctx, p.monitor) },
+		Status:  func(ctx context.Context) admin.Status { return statusOf(ctx, p) },
 		Address: func() string { return p.addresses.ForJoin(p.cfg.Ports.API) },
 		Net:     admin.Net{Service: p.netcheck.Service, Check: p.netcheck.Check},
 		Images: admin.Images{
@@ -67,12 +68,13 @@ func (p *Peer) serve(ctx context.Context) error {
 			Identity: p.id, Registry: p.registry, Tokens: tokens, Current: p.addresses.Current,
 			Keys:     func() ([]byte, error) { return keyring.Encode(p.keys.Keys()) },
 			Settings: settingsStore(p).ForJoin,
+			Refusal:  p.rehearsal.Refusal(rehearsal.TakesNoPeers),
 			Log:      p.log.With("component", "cluster"),
 		},
 		API: p.api.Handler(), Console: p.lanCA.Offer(console.Handler()), Agent: p.agent.Handler(),
 		Copies: p.volumes.Copier.Handler(), Images: p.images.Handler(p.agent.OfferImage),
 		Keys: p.secretsKeys, Authorities: p.authorities, Lease: p.leases, Sources: p.sources,
-		Admin: consoleRoutes(p, own, off),
+		Admin: rehearsalRoutes(p).Guard(consoleRoutes(p, own, off)),
 	}
 	return p.server.Serve(ctx, p.port.API(), to.Handler())
 }

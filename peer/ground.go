@@ -58,6 +58,7 @@ func (p *Peer) composeStore() (err error) {
 		Resolve:  func(name string) []string { return p.members.Resolve(name) },
 		Changed:  func() { p.members.Changed() },
 		Console:  p.lanCA.Console,
+		Alone:    p.rehearsal != nil,
 	})
 	if err != nil {
 		return err
@@ -106,7 +107,7 @@ func (p *Peer) composeGossip() (err error) {
 		advertise = cluster.FixedAddress(cfg.Advertised)
 	}
 	p.members, err = cluster.NewMembers(cluster.MembersConfig{
-		Name: id.Name(), Fingerprint: id.Fingerprint(), Key: id.GossipKey(), Dir: cfg.DataDir, Version: cfg.Version,
+		Name: id.Name(), Fingerprint: id.Fingerprint(), Key: firstGossipKey(p), Dir: cfg.DataDir, Version: cfg.Version,
 		Bind: netip.AddrPortFrom(netip.IPv4Unspecified(), cfg.Ports.Gossip), Advertise: advertise, Other: local.Other,
 		Port: cfg.Ports.API, WireGuardKey: id.WireGuardKey().PublicKey().String(), WireGuardPort: cfg.Ports.WireGuard,
 		Seeds: cfg.Seeds, Links: p.port, Allowed: p.registry.Allowed, Recorded: p.registry.Peers,
@@ -115,7 +116,7 @@ func (p *Peer) composeGossip() (err error) {
 	if err != nil {
 		return err
 	}
-	p.gossipKey = gossipkey.New(id, p.store, p.registry, p.members, log)
+	p.gossipKey = gossipkey.New(id, p.store, p.registry, keyedGossip(p), log)
 	p.keepers = cluster.NewKeepers(p.port, p.members, log)
 	p.live = liveness.New(id.Name(), p.members)
 	p.live.SetRestarts(liveness.Restarts{Time: fence.RestartTime, Failed: p.members.Changed, Planned: func(name string) bool {

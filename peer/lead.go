@@ -73,12 +73,12 @@ func (p *Peer) leadAPI(ctx context.Context, grants *fence.Grants) error {
 	g.start("events", p.api.LimitEvents)
 	g.start("definitions", p.api.RunDefinitions)
 	g.start("ingress", inTerm(p.api, ingressStatus(ingresses, p.live)))
-	g.start("certificates", orderCertificates(p.api, ingresses, p.certs.Leftover))
+	g.start("certificates", forSite(p, orderCertificates(p.api, ingresses, p.certs.Leftover)))
 	g.start("CA of the LAN", p.certs.Lead)
 	g.start("operations", p.operations.lead)
 	g.start("backups", p.backups.Lead)
 	g.start("sources", p.sources.Lead)
-	g.start("newer images", func(ctx context.Context) error { return leadImageUpdates(ctx, p) })
+	g.start("newer images", forSite(p, func(ctx context.Context) error { return leadImageUpdates(ctx, p) }))
 	g.start("extension servers", p.authorities.Restarting(inTerm(p.api, p.api.WatchExtensions), p.api.RenewFrontProxy))
 	return g.Wait()
 }
@@ -93,7 +93,7 @@ func (p *Peer) controllerConfig(grants *fence.Grants) controller.Config {
 		RootCA: p.id.CAPEM(), CAFile: ca, CAKeyFile: key,
 		Tokens: tokens.Generator(serviceaccount.LegacyIssuer), TokenSigned: tokens.Signed,
 		LoadBalancerAddresses: p.cfg.LoadBalancer, RebalanceAfter: p.cfg.Rebalance,
-		SiteAddresses: p.site.InUse, ReservedAddresses: p.site.Reserved,
+		SiteAddresses: p.site.InUse, ReservedAddresses: p.site.Reserved, WithholdShares: p.rehearsal != nil,
 		Definitions: []controller.Definition{
 			{Name: delivery.Resource().GroupResource().String(), Serial: delivery.DefinitionSerial, YAML: delivery.Definition},
 			{Name: checkpoint.Resource().GroupResource().String(), Serial: checkpoint.DefinitionSerial, YAML: checkpoint.Definition},

@@ -130,7 +130,8 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	p.backupSite = backups.New(backups.Config{
 		Self: self.Name, Own: cfg.Backups, Store: p.store, Keys: p.keys, Roster: p.roster, Do: p.remote.Do,
 		ResticDir: resticDir, DataDir: cfg.DataDir, OldLeader: leaderWithout(p, node.BackupsFeature),
-		Pools: func() map[string]string { return p.volumes.PoolDirs() }, // which are made next
+		Pools:     func() map[string]string { return p.volumes.PoolDirs() }, // which are made next
+		Suspended: p.rehearsal.Refusal("makes no backups"),
 	})
 	p.locks = runner.NewStore(p.store, self.Name)
 	p.volumes, err = volumes.New(volumes.Config{
@@ -240,6 +241,8 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		PluginDir:     filepath.Join(cfg.DataDir, "kubelet"),
 		Workloads:     p.volumes.Client.AppsV1(),
 		Devices:       p.volumes.Client.ResourceV1(),
+
+		WithholdShares: p.rehearsal != nil,
 	})
 	if err != nil {
 		return err

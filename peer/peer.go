@@ -18,6 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
 )
 
 // Peer is one running peer.
@@ -26,6 +27,8 @@ type Peer struct {
 	id      *identity.Identity
 	log     *slog.Logger
 	started time.Time
+
+	rehearsal *rehearsal.Record // nil: this peer is of the site
 
 	ground
 	shared
@@ -41,6 +44,9 @@ type Peer struct {
 // peer's share of the pod network is made by [Peer.Run], which waits for it.
 func New(cfg Config) (*Peer, error) {
 	p := &Peer{cfg: cfg, id: cfg.Identity, log: cfg.Log, started: time.Now()}
+	if err := readRehearsal(p); err != nil {
+		return nil, err
+	}
 	for _, compose := range []func() error{p.composeStore, p.composeGossip, p.composeAPI, p.composeShared} {
 		if err := compose(); err != nil {
 			return nil, err

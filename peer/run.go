@@ -152,7 +152,7 @@ func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 
 	// Problems are judged by the informers, which are complete only now.
 	g.start("problems", p.monitor.Run)
-	g.start("alerts", p.alerts.Run)
+	g.start("alerts", forSite(p, p.alerts.Run))
 	g.start("settings of alerts", p.alertFeed.Run)
 	if p.settings != nil {
 		g.start("settings of the site", p.settings.Run)

@@ -101,7 +101,7 @@ func (p *Peer) composeServices() error {
 	})
 	p.refusals = newRefusals(settings, inf.Core().V1().Pods().Lister(), log)
 	legacyregistry.Registerer().MustRegister(proxy.Metrics, p.policies, p.refusals)
-	if len(p.cfg.LoadBalancer)+len(p.cfg.SiteAddress) > 0 {
+	if len(p.cfg.LoadBalancer)+len(p.cfg.SiteAddress) > 0 && p.rehearsal == nil {
 		p.announcer = p.newAnnouncer()
 		p.network.SetAnnouncer(p.announcer)
 	}

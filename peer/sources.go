@@ -30,6 +30,7 @@ func newSupervisor(p *Peer) (*supervise.Supervisor, error) {
 	return supervise.New(supervise.Config{
 		Self: p.id.Name(), Store: p.store, API: client.RESTClient(), Dir: filepath.Join(p.cfg.DataDir, "sources"),
 		Program: p.cfg.Delivery, Remote: p.remote.Do, Log: p.log.With("component", "delivery"),
+		Suspended: p.rehearsal.Refusal("follows no Source"),
 		Kubeconfig: func(name string, ttl time.Duration) ([]byte, error) {
 			return p.id.Kubeconfig(server, name, []string{user.SystemPrivilegedGroup}, ttl)
 		},

@@ -147,6 +147,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 			unsavedData(p), p.backupSite.Problems, p.deviceProblems, p.signerProblems, shareProblems(p),
 			p.volumes.Binder.Problems, p.backupSite.PlaceProblems, siteProblems, settingsProblems(p),
 			pausedFolders(p),
+			p.rehearsal.Remarks,
 		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {

@@ -107,6 +107,6 @@ Where to keep it: a directory, or an S3 bucket.
   rookery backup list /mnt/usb
   rookery backup restore /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst --namespace shop`}
 	root.AddCommand(backupScheduleCommand(), backupSaveCommand(), backupListCommand(), backupInspectCommand(),
-		backupVerifyCommand(), backupRestoreCommand(), cli.Local(backupKeysCommand()))
+		backupVerifyCommand(), backupRestoreCommand(), backupPromoteCommand(), cli.Local(backupKeysCommand()))
 	return root
 }

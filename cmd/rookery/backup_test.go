@@ -155,6 +155,8 @@ func TestMistakesWithArchives(t *testing.T) {
 		{backupCommand, "save DIR -n shop --volumes=mail/data", "not in namespace shop"},
 		{backupCommand, "restore FILE -n shop -o json", "--dry-run"},
 		{backupCommand, "restore FILE --peer h2", "--peer is for"},
+		{backupCommand, "restore FILE --all --timeout 1m", "--timeout is for --rehearse"},
+		{backupCommand, "restore FILE --rehearse -n shop", "none of the others can be"},
 		{volumesRestoreCommand, "shop/data", "add --from POINT or --at TIME"},
 		{volumesRestoreCommand, "3f9a1c07be -n shop --as mail/data --timeout 1d", "not in namespace shop"},
 	} {

@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer"
 )
@@ -41,6 +42,14 @@ func restoreCluster(c *cobra.Command, o *restoreOptions, file restore.File, out 
 	case isPeer != nil && from != nameOfBackup(b):
 		return isPeer
 	}
+	if isPeer == nil {
+		err = o.chooseRehearsal(c, b, out)
+	} else {
+		err = o.resumeRehearsal()
+	}
+	if err != nil {
+		return err
+	}
 	describeRead(b, out)
 	describeDoubts(b, preferAnother, out)
 	keys, err := o.secretsKeys(b)
@@ -57,7 +66,7 @@ func restoreCluster(c *cobra.Command, o *restoreOptions, file restore.File, out 
 	}
 	name := cmp.Or(o.name, configured().Name)
 	if isPeer == nil {
-		if err := restoreState(ctx, name, b, keys); err != nil {
+		if err := restoreState(ctx, name, b, keys, o.rehearsal); err != nil {
 			return err
 		}
 		fmt.Fprintf(out, "This machine is %s now, the first peer of cluster %s as it was %s ago.\n", name, b.Cluster, ago(time.Since(b.Made)))
@@ -70,6 +79,10 @@ func restoreCluster(c *cobra.Command, o *restoreOptions, file restore.File, out 
 	if err != nil {
 		return err
 	}
+	if o.rehearse {
+		_, err = fmt.Fprintf(out, "  Go on with the rehearsal:  %s\n", o.again(true)+fill)
+		return err
+	}
 	_, err = fmt.Fprintf(out, `  Do all the rest:           %s
 Or go step by step, without the images and the projects' directories:
   Start it:                  rookery up
@@ -78,8 +91,8 @@ Or go step by step, without the images and the projects' directories:
 	return err
 }
 
-// restoreState writes the data directory.
-func restoreState(ctx context.Context, name string, b *backup.Backup, keys []keyring.Key) error {
+// restoreState writes the data directory; with r, that of a rehearsal.
+func restoreState(ctx context.Context, name string, b *backup.Backup, keys []keyring.Key, r *rehearsal.Record) error {
 	cfg, err := readConfig()
 	if err == nil {
 		err = cfg.Keys.validate()
@@ -103,6 +116,9 @@ func restoreState(ctx context.Context, name string, b *backup.Backup, keys []key
 		return err
 	}
 	defer unlock()
+	if err := recordRehearsal(cfg.DataDir, r); err != nil {
+		return err
+	}
 	if err := restoredFromIn(cfg.DataDir).note(b, ""); err != nil {
 		return err
 	}

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/peer"
 )
 
@@ -27,6 +29,10 @@ type restoreOptions struct {
 	all     bool     // the whole site, and not only its state
 	name    string   // of the first peer; "": that of the configuration
 	volumes []string // claims to fill after a whole cluster was restored
+
+	rehearse, abandon bool
+	timeout           time.Duration     // for the workloads of a rehearsal
+	rehearsal         *rehearsal.Record // what the restore of a whole cluster has decided; nil: it makes the site
 
 	namespace, claim, as      string
 	emptyVolumes, yes, dryRun bool
@@ -47,6 +53,9 @@ volumes, and the Compose projects' directories with their live folders. It says 
 write, and replaces no file. If it is cut off, run it again. Then join the others as new peers.
 Peers of the lost cluster that come back are refused: run 'rookery reset' there, and join them, too.
 
+If the site still answers, nothing is changed. --rehearse then restores a copy that leaves the site alone,
+and says what came back; it fails if something is missing. 'rookery backup promote' makes the copy the site.
+
 Otherwise only the state is restored, and pods wait for their volumes. When rookery runs, --volumes
 fills those.
 
@@ -56,9 +65,15 @@ A backup that is not encrypted has no keys of Secrets as a rule. Give what
   rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst --namespace shop
   rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst --claim shop/data --as monday
   # a lost site, on a new machine
-  rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst.age --key-file backup.key --all`}
+  rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst.age --key-file backup.key --all
+  # practise that on a spare machine, while the site runs
+  rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst --rehearse`}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		o.file, o.peer = args[0], peerArgument(o.peer)
+		o.all = o.all || o.rehearse && !o.asks(c)
+		if c.Flags().Changed("timeout") && !o.rehearse {
+			return errors.New("--timeout is for --rehearse")
+		}
 		if err := o.validate(); err != nil {
 			return err
 		}
@@ -77,7 +92,7 @@ A backup that is not encrypted has no keys of Secrets as a rule. Give what
 		}
 		_, isPeer := localKubeconfig()
 		err = withSalvageHint(restoreCluster(c, o, file, progress.around(c.OutOrStdout())))
-		if err != nil && isPeer && !errors.Is(err, errNotWhole) {
+		if err != nil && isPeer && !errors.Is(err, errNotWhole) && !errors.Is(err, errRehearsalFailed) {
 			err = fmt.Errorf("%w\n%s", err, o.partHint())
 		}
 		return err
@@ -98,12 +113,12 @@ func (o *restoreOptions) validate() error {
 	case part && slices.ContainsFunc(o.volumes, func(claim string) bool { return claim != peer.AllVolumes }):
 		return errors.New("--namespace and --claim restore the files of their claims: leave out --volumes; " +
 			"--claim NAMESPACE/NAME restores a single one")
-	case o.output.Structured() && o.all:
+	case o.output.Structured() && (o.all || o.rehearse):
 		return errors.New("-o is not for --all: `rookery backup verify -o json` lists what a backup has and lacks")
 	case o.output.Structured() && !o.dryRun:
 		return errors.New("-o prints the plan of --dry-run: give that too, or leave out -o")
 	case part:
-	case o.dryRun && !o.all || o.emptyVolumes:
+	case o.dryRun && !o.all && !o.rehearse || o.emptyVolumes:
 		return errors.New("--dry-run and --empty-volumes are for --namespace and --claim, and --dry-run for --all too; " +
 			"`rookery backup verify` tries a whole backup")
 	case len(o.volumes) > 0 && (o.keysFrom != "" || o.withoutSecrets):
@@ -124,6 +139,9 @@ func (o *restoreOptions) flags(c *cobra.Command) {
 	f.StringVar(&o.peer, "peer", "",
 		"the peer that gets the volumes (default: where the pod of each waits, or where it was)")
 	f.BoolVar(&o.all, "all", false, "also start the peer, and restore images, volumes and the projects' directories")
+	f.BoolVar(&o.rehearse, "rehearse", false, "restore all of a copy that does not act as the site, and say what came back")
+	f.Var(cli.Duration(&o.timeout, 10*time.Minute), "timeout", "with --rehearse: how long workloads may take to be ready")
+	f.BoolVar(&o.abandon, "abandon", false, abandonUsage)
 	f.StringVar(&o.name, "name", "", "this peer's name (default: that of the configuration, or the hostname)")
 	f.StringSliceVar(&o.volumes, "volumes", nil,
 		"fill the volumes of the restored cluster, which runs: all, or those of some claims (=[NAMESPACE/]NAME,…)")
@@ -138,12 +156,14 @@ func (o *restoreOptions) flags(c *cobra.Command) {
 	o.restic.flags(f)
 	cli.Group(f, "The backup", "key-file", "secrets-keys", "without-secrets", "salvage", "restic", "restic-password-file")
 	cli.Group(f, "Into a running cluster", "namespace", "claim", "as", "empty-volumes", "dry-run", "output", "yes")
-	cli.Group(f, "A lost cluster", "all", "name", "volumes")
+	cli.Group(f, "A lost cluster", "all", "rehearse", "timeout", "abandon", "name", "volumes")
 	cli.Group(f, "Volumes", "peer")
 	for _, other := range []string{"volumes", "namespace", "claim"} {
-		c.MarkFlagsMutuallyExclusive("name", other)
-		c.MarkFlagsMutuallyExclusive("all", other)
+		for _, whole := range []string{"name", "all", "rehearse", "abandon"} {
+			c.MarkFlagsMutuallyExclusive(whole, other)
+		}
 	}
+	c.MarkFlagsMutuallyExclusive("rehearse", "abandon")
 }
 
 // command is how to restore from the same file with other flags.

@@ -56,7 +56,11 @@ func (f restoredFrom) read() (string, error) {
 
 // asks tells whether a person is asked what --all says.
 func (o *restoreOptions) asks(c *cobra.Command) bool {
-	return !o.all && !o.yes && cli.IsTerminal(c.InOrStdin()) && cli.IsTerminal(c.OutOrStdout())
+	return !o.all && !o.yes && atTerminal(c)
+}
+
+func atTerminal(c *cobra.Command) bool {
+	return cli.IsTerminal(c.InOrStdin()) && cli.IsTerminal(c.OutOrStdout())
 }
 
 // planSite says what the restore of the whole site writes. The plan is nil if only the state is wanted.
@@ -64,7 +68,9 @@ func (o *restoreOptions) planSite(c *cobra.Command, b *backup.Backup, keys []key
 	if !o.all && !o.asks(c) {
 		return nil, nil
 	}
-	plan, err := wholesite.NewPlan(c.Context(), b, wholesite.Options{DataDir: dataDir(), SecretsKeys: keys, Reviewed: !o.all})
+	plan, err := wholesite.NewPlan(c.Context(), b, wholesite.Options{
+		DataDir: dataDir(), SecretsKeys: keys, Reviewed: !o.all, Rehearsal: o.rehearse,
+	})
 	if err == nil {
 		err = plan.Describe(c.OutOrStdout())
 	}
@@ -73,6 +79,9 @@ func (o *restoreOptions) planSite(c *cobra.Command, b *backup.Backup, keys []key
 	}
 	if describeGaps(plan.Contents, c.OutOrStdout()); plan.Lacking() != nil {
 		fmt.Fprintf(c.OutOrStdout(), "Warning: %s.\n", strings.ReplaceAll(plan.Lacking().Error(), "\n", ".\nWarning: "))
+	}
+	if o.rehearse {
+		fmt.Fprintln(c.OutOrStdout(), rehearsalWarning)
 	}
 	if cli.Confirm(c, o.all, "Start this peer, and bring all of that back? With no, only the cluster's state is restored.") != nil {
 		return nil, context.Cause(c.Context())
@@ -85,6 +94,9 @@ func (o *restoreOptions) again(all bool) string {
 	var flags []string
 	if all {
 		flags = append(flags, "--all")
+	}
+	if o.rehearse {
+		flags = append(flags, "--rehearse")
 	}
 	if o.keysFrom != "" {
 		flags = append(flags, fmt.Sprintf("--secrets-keys '%s'", o.keysFrom))
@@ -101,6 +113,9 @@ func restoreSite(ctx context.Context, o *restoreOptions, plan *wholesite.Plan, f
 	peer, err := o.startPeer(ctx, file, out)
 	if err == nil {
 		err = plan.Run(ctx, peer)
+		if o.rehearse && ctx.Err() == nil { // it is never noted as whole, so the same command judges again
+			return o.judgeRehearsal(ctx, plan, peer, errors.Join(unwritten, err), out)
+		}
 	}
 	if err := errors.Join(unwritten, err); err != nil {
 		return fmt.Errorf("%w\n%w; this goes on with what is left:\n  %s", err, errNotWhole, o.again(o.all))

@@ -21,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
+	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/node/podlogs"
 	"github.com/rundigitalplatform/rookery/peer/reset"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
@@ -57,7 +58,13 @@ takes the machine out of the cluster.`,
 				return err
 			}
 			defer unlock()
-			if !yes {
+			copied, err := rehearsal.Read(dir)
+			if err != nil {
+				return err
+			}
+			if !yes && copied != nil {
+				fmt.Fprintf(out, "This ends the rehearsal and its pods, and deletes %s. The real site is not touched.\n", dir)
+			} else if !yes {
 				if err := warnOfReset(out, dir); err != nil {
 					return err
 				}
@@ -66,7 +73,9 @@ takes the machine out of the cluster.`,
 				return err
 			}
 			next := "If its cluster still runs, run `rookery peers remove` with its name on another peer."
-			if cluster.IsClone(dir) {
+			if copied != nil { // a peer of the real site may have its name
+				next = "The rehearsal has ended, and nothing is to be done on the real site."
+			} else if cluster.IsClone(dir) {
 				next = "Its original keeps the name: join with another --name."
 			}
 			if err := reset.Run(c.Context(), settings); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/status"
 )
@@ -53,6 +54,9 @@ func printStatus(out io.Writer, s admin.Status) error {
 		if len(s.Missing) > 0 {
 			quorum += ". Missing: " + strings.Join(s.Missing, ", ")
 		}
+	}
+	if s.Rehearsal != nil {
+		fmt.Fprintf(out, "Rehearsal    This is a copy from a backup, and not the site.\n             %s.\n", rehearsal.Ways)
 	}
 	if len(s.Problems) > 0 { // causes come first
 		fmt.Fprintf(out, "Problem      %s\n", cli.Printable(cmp.Or(s.Problems[0].Story, s.Problems[0].What)))

@@ -24,6 +24,9 @@ const pullTime = time.Hour
 
 // run does one run of a Source, and kills it when ctx ends.
 func (s *Supervisor) run(ctx context.Context, source stored, memo []byte) (delivery.Result, error) {
+	if s.cfg.Suspended != nil {
+		return delivery.Result{}, s.cfg.Suspended
+	}
 	if err := cmp.Or(source.unreadable, error(source.Validate().ToAggregate())); err != nil {
 		return delivery.Result{}, fmt.Errorf("%w; correct it with `rookery -n %s edit source %s`", err,
 			source.Namespace, source.Name)

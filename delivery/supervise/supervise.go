@@ -24,7 +24,7 @@ import (
 // prefix is where the API keeps Sources, as JSON. NAMESPACE/NAME follows.
 const prefix = "/registry/customresources/" + delivery.Group + "/sources/"
 
-// Config is what a [Supervisor] needs. All of it is required.
+// Config is what a [Supervisor] needs. All but Suspended is required.
 type Config struct {
 	Self  string
 	Store raftstore.Store
@@ -38,7 +38,9 @@ type Config struct {
 	Kubeconfig func(user string, ttl time.Duration) ([]byte, error)
 	// Remote sends a request to another peer.
 	Remote func(peer string, r *http.Request) (*http.Response, error)
-	Log    *slog.Logger
+	// Suspended is the error of every run, so that each Source says why it is not followed. nil: they are followed.
+	Suspended error
+	Log       *slog.Logger
 }
 
 // Supervisor is that of one peer. Its methods may be called concurrently.

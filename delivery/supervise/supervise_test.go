@@ -3,6 +3,7 @@ package supervise
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -201,5 +202,15 @@ func TestTheDaemonsCredentialsStayOut(t *testing.T) {
 	got := environment([]string{"https_proxy=a", "AWS_SECRET_ACCESS_KEY=b", "HOME=/root", "TZ=UTC"})
 	if fmt.Sprint(got) != "[TMPDIR=/tmp https_proxy=a TZ=UTC]" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestASuspendedSourceSaysWhy(t *testing.T) {
+	s := newSite(t, `echo '{}'`)
+	s.cfg.Suspended = errors.New("this is a rehearsal")
+	s.put("site", "", "bundle: {}")
+	s.start()
+	if patch := <-s.patches; !strings.Contains(patch, "this is a rehearsal") || !gone(filepath.Join(s.scratch, "jobs"))() {
+		t.Errorf("the program has run, or the status is %s", patch)
 	}
 }

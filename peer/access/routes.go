@@ -68,6 +68,7 @@ func commandRoutes() []route {
 		// Where peers may, one passes a command on.
 		{"DELETE " + v1 + "peers/{name}", admins, audited},
 		{"PUT " + v1 + "network/backend/{kind}", admins, audited},
+		{"DELETE " + v1 + "rehearsal", admins, audited},
 		{"POST " + v1 + "scrub", admins, audited},
 		{"DELETE " + v1 + "kept/{id}", admins, audited},
 		{"POST " + v1 + "trial", admins, audited},

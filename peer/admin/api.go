@@ -100,6 +100,8 @@ type Status struct {
 	Survival Survival `json:"survival,omitzero"`
 	// Addresses are the site's; empty: it has none.
 	Addresses []SiteAddress `json:"addresses,omitempty"`
+	// Rehearsal is nil unless this cluster is a copy of the site.
+	Rehearsal *Rehearsal `json:"rehearsal,omitempty"`
 }
 
 // SiteAddress is one at which the site answers, whichever peers are up.

@@ -18,7 +18,7 @@ func (s *Site) Problems() []adminwire.Problem {
 	p, _, err := s.read()
 	owner, _ := p.directory()
 	switch leader := s.cfg.OldLeader(); {
-	case err != nil || p.To == "" || p.Off: // the scheduler tells the error
+	case err != nil || p.To == "" || p.Off || s.cfg.Suspended != nil: // the scheduler tells the error
 	case leader != "":
 		return []adminwire.Problem{{
 			ID: "backup/version", What: "the leader " + leader + " runs an older version, which ignores the backup schedule",

@@ -40,6 +40,9 @@ func (s *Site) view(warnings ...string) (adminwire.BackupSchedule, error) {
 	if found := s.Problems(); len(found) > 0 {
 		view.Pending, view.Flaw = false, found[0].What
 	}
+	if s.cfg.Suspended != nil {
+		view.Off, view.Pending, view.Flaw = false, false, s.cfg.Suspended.Error()
+	}
 	if to.Key != nil {
 		view.Key = to.Key.String()
 	}

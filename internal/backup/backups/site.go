@@ -51,6 +51,8 @@ type Config struct {
 	Pools func() map[string]string
 	// OldLeader names the leader if its version ignores the schedule.
 	OldLeader func() string
+	// Suspended is why no backups are made, whatever the schedule says. The destination is only read then. It may be nil.
+	Suspended error
 }
 
 // Site is the schedule as this peer sees it. It is safe for concurrent use.
@@ -81,7 +83,9 @@ func (s *Site) Settings() (schedule.Settings, error) {
 		}
 		s.settings, s.revision = settings, revision
 	}
-	return s.settings, nil
+	to := s.settings
+	to.Off = to.Off || s.cfg.Suspended != nil
+	return to, nil
 }
 
 // Watch implements [schedule.Site].
@@ -115,6 +119,8 @@ func (s *Site) open(p plan) (blobstore.Store, error) {
 	switch peer, dir := p.directory(); {
 	case dir == "":
 		return p.Bucket.OpenS3(p.To)
+	case s.cfg.Suspended != nil && (peer == "" || peer == s.cfg.Self):
+		return blobstore.Directory(dir), nil // whose List creates nothing
 	case peer == "" || peer == s.cfg.Self:
 		return mounted{blobstore.Directory(dir), p.Mounts[s.cfg.Self]}, nil
 	default:

@@ -3,6 +3,7 @@ package backups
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -244,5 +245,16 @@ func TestUnsaved(t *testing.T) {
 		if got := append(Unsaved(tt.to, []*v1.PersistentVolume{pv}, time.Now().Add(tt.age)), admin.Problem{}); got[0].Severity != tt.want {
 			t.Errorf("%+v: %+v", tt, got)
 		}
+	}
+}
+
+func TestASuspendedScheduleIsOffAndSaysWhy(t *testing.T) {
+	w := newWorld(t, schedule.Settings{To: t.TempDir(), Every: time.Hour, Keep: 1})
+	w.sites["h1"].cfg.Suspended = errors.New("this is a rehearsal")
+	if to, err := w.sites["h1"].Settings(); err != nil || !to.Off {
+		t.Errorf("the settings are %+v: %v", to, err)
+	}
+	if view, err := w.on("h1").BackupSchedule(t.Context()); err != nil || view.Off || view.Pending || view.Flaw != "this is a rehearsal" {
+		t.Errorf("a user sees %+v: %v", view, err)
 	}
 }

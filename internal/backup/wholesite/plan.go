@@ -1,6 +1,7 @@
 // Package wholesite brings back, on the first peer of a restored cluster, what is not in its state: images, the files of
 // volumes, and the directories of Compose projects with their live folders. Each step looks at what is there, so a
-// restore that was cut off is simply run again. Package backup/rebuild restores the state, and cmd starts the peer.
+// restore that was cut off is simply run again. A [Verdict] says what came back. Package backup/rebuild restores the
+// state, and cmd starts the peer.
 package wholesite
 
 import (
@@ -13,10 +14,14 @@ import (
 	"path/filepath"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/internal/compose/projectdir"
 	"github.com/rundigitalplatform/rookery/internal/host/exposed"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/keyring"
@@ -29,6 +34,10 @@ type Plan struct {
 	projects []project
 	// leftOut has a sentence for each project or folder that is not written, with what to do.
 	leftOut []string
+	// barePods ran when the backup was made, without a controller.
+	barePods []types.NamespacedName
+	// onShare returns the share that a path must not be written to; "": there is none. nil: any path may be.
+	onShare func(path string) (string, error)
 }
 
 // project has only the files and folders that are written.
@@ -45,16 +54,24 @@ type Options struct {
 	SecretsKeys []keyring.Key // beside those in the backup
 	// Reviewed: a person reads the plan, and is asked. Otherwise it has nothing that an editor of a namespace can write.
 	Reviewed bool
+	// Rehearsal leaves out the directories that are on a network file system, which the real site may use.
+	Rehearsal bool
 }
 
 // NewPlan changes nothing. b is from [restore.ReadState].
 func NewPlan(ctx context.Context, b *backup.Backup, o Options) (*Plan, error) {
-	objects := projectdir.Objects{}
-	contents, err := restore.ContentsOf(ctx, b, restore.Options{SecretsKeys: o.SecretsKeys, Each: objects.Add})
-	if err != nil {
+	p, objects := &Plan{dataDir: o.DataDir}, projectdir.Objects{}
+	each := func(obj runtime.Object) {
+		objects.Add(obj)
+		p.noteBarePod(obj)
+	}
+	var err error
+	if p.Contents, err = restore.ContentsOf(ctx, b, restore.Options{SecretsKeys: o.SecretsKeys, Each: each}); err != nil {
 		return nil, err
 	}
-	p := &Plan{Contents: contents, dataDir: o.DataDir}
+	if o.Rehearsal {
+		p.onShare = mountpoint.Share
+	}
 	p.choose(objects.Projects(), o.Reviewed, p.occupied)
 	return p, nil
 }
@@ -109,6 +126,19 @@ func (p *Plan) objection(one projectdir.Project, reviewed bool) string {
 			return fmt.Sprintf("project %s had %s too, on another peer", other.Name, one.Directory)
 		}
 	}
+	return p.objectionToShare(one.Directory)
+}
+
+func (p *Plan) objectionToShare(path string) string {
+	if p.onShare == nil {
+		return ""
+	}
+	switch share, err := p.onShare(path); {
+	case err != nil:
+		return fmt.Sprintf("it is not known whether it is on a share (%v)", err)
+	case share != "":
+		return "a rehearsal does not write to the share at " + share
+	}
 	return ""
 }
 
@@ -124,7 +154,7 @@ func (p *Plan) objectionToFolder(f projectdir.Folder, occupied func(folder.Entry
 	case occupied(f.Entry):
 		return "this machine has files there"
 	}
-	return ""
+	return p.objectionToShare(f.Path)
 }
 
 func (p *Plan) folders() (all []projectdir.Folder) {
