@@ -67,7 +67,7 @@ func decide(nodes []*corev1.Node, members map[string]Member, t tenure, now time.
 		member, known := members[node.Name]
 		switch {
 		case !known && !ofPeer(node):
-			verdicts[node.Name] = retaint(node, wanted(node.Spec.Unschedulable, node.Status.Conditions), now)
+			verdicts[node.Name] = retaint(node, wanted(node, node.Status.Conditions), now)
 		case !known:
 			// What a minority does not know of may well be a peer that the majority took in.
 			verdicts[node.Name] = verdict{remove: majority}
@@ -109,7 +109,7 @@ func mostVotersLive(members map[string]Member) bool {
 
 // ofLiving are the taints of a node whose peer lives. Without a refuge, a node that is ready, it keeps its pods.
 func ofLiving(node *corev1.Node, m Member, refuge bool, now time.Time) []corev1.Taint {
-	taints := wanted(node.Spec.Unschedulable, node.Status.Conditions)
+	taints := wanted(node, node.Status.Conditions)
 	closed := corev1.Taint{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoSchedule}
 	if (m.Recovering || m.Restarting) && !slices.Contains(taints, closed) {
 		taints = append(taints, closed)
@@ -154,7 +154,7 @@ func lost(node *corev1.Node, m Member, since time.Time) verdict {
 		changed = true
 	}
 	unfit := m.Unfit != ""
-	v := retaint(node, slices.DeleteFunc(wanted(node.Spec.Unschedulable, conditions), func(t corev1.Taint) bool {
+	v := retaint(node, slices.DeleteFunc(wanted(node, conditions), func(t corev1.Taint) bool {
 		return unfit && t.Effect == corev1.TaintEffectNoExecute
 	}), since)
 	v.silence, v.unfit = true, unfit
@@ -192,7 +192,7 @@ func retaint(node *corev1.Node, want []corev1.Taint, now time.Time) verdict {
 }
 
 // wanted are the taints that follow from a node's conditions and from its being cordoned.
-func wanted(unschedulable bool, conditions []corev1.NodeCondition) []corev1.Taint {
+func wanted(node *corev1.Node, conditions []corev1.NodeCondition) []corev1.Taint {
 	var taints []corev1.Taint
 	add := func(key string, effects ...corev1.TaintEffect) {
 		for _, effect := range effects {
@@ -206,21 +206,27 @@ func wanted(unschedulable bool, conditions []corev1.NodeCondition) []corev1.Tain
 	default: // False, or not said yet
 		add(corev1.TaintNodeNotReady, corev1.TaintEffectNoSchedule, corev1.TaintEffectNoExecute)
 	}
+	// Pressure only makes a peer the last choice. One of an earlier version would reject the pods that it gets then.
+	pressure := corev1.TaintEffectNoSchedule
+	if slices.Contains(node.Status.DeclaredFeatures, placement.PressureFeature) {
+		pressure = corev1.TaintEffectPreferNoSchedule
+	}
 	for _, p := range [...]struct {
-		kind corev1.NodeConditionType
-		key  string
+		kind   corev1.NodeConditionType
+		key    string
+		effect corev1.TaintEffect
 	}{
-		{corev1.NodeMemoryPressure, corev1.TaintNodeMemoryPressure},
-		{corev1.NodeDiskPressure, corev1.TaintNodeDiskPressure},
-		{corev1.NodePIDPressure, corev1.TaintNodePIDPressure},
-		{corev1.NodeNetworkUnavailable, corev1.TaintNodeNetworkUnavailable},
-		{placement.TrialFailed, placement.TaintTrialFailed},
+		{corev1.NodeMemoryPressure, corev1.TaintNodeMemoryPressure, pressure},
+		{corev1.NodeDiskPressure, corev1.TaintNodeDiskPressure, pressure},
+		{corev1.NodePIDPressure, corev1.TaintNodePIDPressure, pressure},
+		{corev1.NodeNetworkUnavailable, corev1.TaintNodeNetworkUnavailable, corev1.TaintEffectNoSchedule},
+		{placement.TrialFailed, placement.TaintTrialFailed, corev1.TaintEffectNoSchedule},
 	} {
 		if status(conditions, p.kind) == corev1.ConditionTrue {
-			add(p.key, corev1.TaintEffectNoSchedule)
+			add(p.key, p.effect)
 		}
 	}
-	if unschedulable {
+	if node.Spec.Unschedulable {
 		add(corev1.TaintNodeUnschedulable, corev1.TaintEffectNoSchedule)
 	}
 	return taints
@@ -231,8 +237,9 @@ func owned(t corev1.Taint) bool {
 	switch t.Key {
 	case corev1.TaintNodeUnreachable, corev1.TaintNodeNotReady:
 		return t.Effect == corev1.TaintEffectNoSchedule || t.Effect == corev1.TaintEffectNoExecute
-	case corev1.TaintNodeMemoryPressure, corev1.TaintNodeDiskPressure, corev1.TaintNodePIDPressure,
-		corev1.TaintNodeNetworkUnavailable, corev1.TaintNodeUnschedulable, placement.TaintTrialFailed:
+	case corev1.TaintNodeMemoryPressure, corev1.TaintNodeDiskPressure, corev1.TaintNodePIDPressure:
+		return t.Effect != corev1.TaintEffectNoExecute
+	case corev1.TaintNodeNetworkUnavailable, corev1.TaintNodeUnschedulable, placement.TaintTrialFailed:
 		return t.Effect == corev1.TaintEffectNoSchedule
 	}
 	return false

@@ -10,8 +10,10 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/placement"
 )
 
 // testNode reads "name ready=True mem=True cordoned taint=key:Effect …".
@@ -26,6 +28,8 @@ func testNode(t *testing.T, text string) *corev1.Node {
 		switch {
 		case key == "foreign":
 			node.Status.NodeInfo.KubeletVersion = "kwok-v0.8.0"
+		case key == "admits":
+			node.Status.DeclaredFeatures = []string{placement.PressureFeature}
 		case key == "cordoned":
 			node.Spec.Unschedulable = true
 		case key == "taint":
@@ -86,7 +90,10 @@ func TestDecide(t *testing.T) {
 		{"made by another program, not ready", "a+ b+ c+", "x foreign ready=False", notReady},
 		{"cordoned", "a+ b+ c+", "b ready=True cordoned", "taints=~/unschedulable:NoSchedule"},
 		{"uncordoned", "a+ b+ c+", "b ready=True taint=~/unschedulable:NoSchedule", "taints="},
-		{"memory pressure", "a+ b+ c+", "b ready=True mem=True", "taints=~/memory-pressure:NoSchedule"},
+		{"pressure", "b+", "b admits ready=True disk=True", "taints=~/disk-pressure:PreferNoSchedule"},
+		{"pressure, upgraded", "b+", "b admits ready=True disk=True taint=~/disk-pressure:NoSchedule", "taints=~/disk-pressure:PreferNoSchedule"},
+		{"pressure cured", "b+", "b admits ready=True disk=False taint=~/disk-pressure:PreferNoSchedule", "taints="},
+		{"pressure on an earlier version", "a+ b+ c+", "b ready=True mem=True", "taints=~/memory-pressure:NoSchedule"},
 		{"pressure over", "a+ b+ c+", "b ready=True mem=False taint=~/memory-pressure:NoSchedule", "taints="},
 		{"the trial pod has failed", "a+ b+ c+", "b ready=True trial=True", "taints=rookery.io/trial-pod-failed:NoSchedule"},
 		{"and passed", "a+ b+ c+", "b ready=True taint=rookery.io/trial-pod-failed:NoSchedule", "taints="},
@@ -179,6 +186,28 @@ func TestSilenced(t *testing.T) {
 	}
 	if silenced(got, time.Now()) != nil {
 		t.Error("silenced twice")
+	}
+}
+
+func TestEvictedPodsDoNotPileUp(t *testing.T) {
+	var pods []*corev1.Pod
+	add := func(kind, owner, reason string, n int) {
+		for i := range n {
+			pods = append(pods, &corev1.Pod{
+				ObjectMeta: metav1.ObjectMeta{
+					Name: fmt.Sprint(owner, i), CreationTimestamp: metav1.Unix(int64(i), 0),
+					OwnerReferences: []metav1.OwnerReference{{Kind: kind, UID: types.UID(owner), Controller: new(true)}},
+				},
+				Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: reason},
+			})
+		}
+	}
+	add("ReplicaSet", "web", "Evicted", 5)
+	add("ReplicaSet", "db", "Evicted", 3)
+	add("ReplicaSet", "other", "DeadlineExceeded", 5)
+	add("Job", "job", "Evicted", 5)
+	if got := surplusEvicted(pods); len(got) != 2 || got[0].Name != "web1" || got[1].Name != "web0" {
+		t.Errorf("deleted are %v", got)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 )
@@ -20,8 +21,11 @@ import (
 // 12,500 would fill a small board's memory.
 const maxFinished = 500
 
+// maxEvicted is how many evicted pods of one ReplicaSet are kept: enough for status to say that they keep failing.
+const maxEvicted = 3
+
 // runPodGarbage deletes the pods that no agent will: of nodes that are gone, those that are [halfDeleted], and
-// finished ones beyond maxFinished. Upstream's controller for this links the kubelet.
+// finished ones beyond maxFinished or maxEvicted. Upstream's controller for this links the kubelet.
 func runPodGarbage(ctx context.Context, e *env) error {
 	nodes, pods := e.Core().V1().Nodes(), e.Core().V1().Pods()
 	w := newWaker()
@@ -45,6 +49,7 @@ func runPodGarbage(ctx context.Context, e *env) error {
 		})
 		return errors.Join(e.deleteOrphans(ctx, orphans, w.wake),
 			e.deletePods(ctx, halfDeleted(all), "its deletion was not finished"),
+			e.deletePods(ctx, surplusEvicted(all), "too many evicted pods"),
 			e.deletePods(ctx, finished, "too many finished pods"))
 	})
 	return nil
@@ -64,6 +69,25 @@ func garbage(pods []*corev1.Pod, exists func(node string) bool) (orphans, finish
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name))
 	})
 	return orphans, finished[:max(0, len(finished)-maxFinished)]
+}
+
+// surplusEvicted picks the evicted pods of each ReplicaSet but the newest. Other controllers delete theirs, or count them.
+func surplusEvicted(pods []*corev1.Pod) (surplus []*corev1.Pod) {
+	evicted := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool {
+		owner := metav1.GetControllerOfNoCopy(pod)
+		return pod.Status.Phase != corev1.PodFailed || pod.Status.Reason != "Evicted" || owner == nil || owner.Kind != "ReplicaSet"
+	})
+	slices.SortFunc(evicted, func(a, b *corev1.Pod) int {
+		return cmp.Or(b.CreationTimestamp.Compare(a.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+	})
+	seen := map[types.UID]int{}
+	for _, pod := range evicted {
+		owner := metav1.GetControllerOfNoCopy(pod).UID
+		if seen[owner]++; seen[owner] > maxEvicted {
+			surplus = append(surplus, pod)
+		}
+	}
+	return surplus
 }
 
 // halfDeleted picks the pods that would stay Terminating. A deletion without grace is two writes, and the peer may

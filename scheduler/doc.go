@@ -6,7 +6,8 @@
 // again within a second. Pods that share a replicated volume are put on one peer,
 // and pods start where their volumes are ([place]). Pods with options keep off
 // peers that are too old for them ([version]), and no pod joins a ResourceClaim
-// from which it would be evicted ([taintedClaims]).
+// from which it would be evicted ([taintedClaims]). A peer under resource
+// pressure is the last choice ([pressure]).
 //
 // Finished pods are hidden from it ([withoutFinished]).
 //

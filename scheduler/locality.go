@@ -21,7 +21,7 @@ import (
 
 const (
 	localityName = "VolumeLocality"
-	// localityWeight is more than all other plugins together: moving a volume takes longer than anything else.
+	// localityWeight is more than all other plugins but [pressure] together: moving a volume takes longer than anything else.
 	localityWeight = 100
 	// placementKey has the *placement of a pod in the state of its scheduling cycle.
 	placementKey fwk.StateKey = localityName

@@ -108,7 +108,7 @@ func scheduleWith(
 		scheduler.WithProfiles(profiles...),
 		scheduler.WithFrameworkOutOfTreeRegistry(frameworkruntime.Registry{
 			localityName: newLocality, destinationName: newDestination, versionName: newVersion, layersName: newLayers,
-			taintedClaimsName: newTaintedClaims,
+			taintedClaimsName: newTaintedClaims, pressureName: newPressure,
 		}),
 		scheduler.WithKubeConfig(restConfig),
 		scheduler.WithParallelism(parallelism),
@@ -186,7 +186,8 @@ func settings() ([]config.KubeSchedulerProfile, error) {
 		locality := config.Plugin{Name: localityName, Weight: localityWeight}
 		p.Plugins.MultiPoint.Enabled = slices.Insert(p.Plugins.MultiPoint.Enabled, 0, locality,
 			config.Plugin{Name: destinationName, Weight: destinationWeight}, config.Plugin{Name: versionName},
-			config.Plugin{Name: layersName, Weight: layersWeight}, config.Plugin{Name: taintedClaimsName})
+			config.Plugin{Name: layersName, Weight: layersWeight}, config.Plugin{Name: taintedClaimsName},
+			config.Plugin{Name: pressureName, Weight: pressureWeight})
 		for _, plugin := range p.PluginConfig {
 			if args, ok := plugin.Args.(*config.PodTopologySpreadArgs); ok && plugin.Name == names.PodTopologySpread {
 				evenly(args)

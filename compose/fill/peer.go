@@ -110,7 +110,9 @@ func choose(nodes []v1.Node, pods []*v1.Pod, preferred string) (string, error) {
 func isReady(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
 
 func takesPods(node *v1.Node) bool {
-	repels := func(t v1.Taint) bool { return t.Effect != v1.TaintEffectPreferNoSchedule }
+	repels := func(t v1.Taint) bool {
+		return t.Effect != v1.TaintEffectPreferNoSchedule || t.Key == v1.TaintNodeDiskPressure
+	}
 	return !node.Spec.Unschedulable && !slices.ContainsFunc(node.Spec.Taints, repels)
 }
 

@@ -178,7 +178,7 @@ func (h homing) choose(u pathUse) []string {
 
 func takesPods(node *v1.Node) bool {
 	return !node.Spec.Unschedulable && !slices.ContainsFunc(node.Spec.Taints, func(taint v1.Taint) bool {
-		return taint.Effect != v1.TaintEffectPreferNoSchedule
+		return taint.Effect != v1.TaintEffectPreferNoSchedule || taint.Key == v1.TaintNodeDiskPressure
 	})
 }
 
