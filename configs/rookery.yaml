@@ -157,6 +157,7 @@
 
 # What of this machine is for pods. The names are those of kubelet's flags; see
 # docs/guides/resources.md. eviction-hard is laid over these defaults, 0% turns one off.
+# The defaults for disks are capped at 2 GiB, and evict only below 1% or 256 MiB. What you set has no cap.
 #max-pods: 110
 #container-pids-limit: 0                         # processes and threads; 0: no limit
 #system-reserved: {cpu: 100m, memory: 100Mi}     # also ephemeral-storage
@@ -164,7 +165,7 @@
 #eviction-soft: {memory.available: 300Mi}        # default: none
 #eviction-soft-grace-period: {memory.available: 90s}
 #eviction-minimum-reclaim: {nodefs.available: 500Mi}   # default: none
-#eviction-pressure-transition-period: 5m
+#eviction-pressure-transition-period: 15s
 #eviction-max-pod-grace-period: 0s
 
 # Devices that containers may ask for by resources.limits, each for one container at a
@@ -211,7 +212,7 @@
 # pod of this peer uses are removed until it is less full than the second, the least recently
 # used first. Only what was pulled for pods: never what was loaded or named by hand,
 # or is named here as in a pod, with * for any characters.
-#image-gc-high: 85         # percent; 100 turns it off
+#image-gc-high: 85         # percent; 100 turns it off. Default: 85, but not while 4 GiB are free
 #image-gc-low: 80
 #image-min-age: 2m         # it stays at least so long after it was pulled or used
 #image-max-age: 720h       # it goes after so long without use, however empty the disk. Default: never

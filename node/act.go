@@ -265,6 +265,7 @@ func (w *worker) teardown(ctx context.Context, remove bool) error {
 	defer cancel()
 	w.mu.Lock()
 	sandbox, pod, gone := w.view.sandbox, w.pod, w.gone
+	keepsLayers := w.ending.reason != evicted // the eviction has to free them
 	w.a.unfollow(pod.UID)
 	for name, m := range w.memory {
 		if c := plan.Newest(sandbox, name); c != nil && m.Ended == nil && !m.Fresh && c.State == runtime.Exited {
@@ -274,8 +275,10 @@ func (w *worker) teardown(ctx context.Context, remove bool) error {
 	w.mu.Unlock()
 	if sandbox != nil {
 		end := w.a.cfg.Runtime.StopSandbox
-		if remove {
+		if remove && keepsLayers {
 			w.tellLayer(w.a.layers.Hold(ctx, pod, sandbox.Containers, !gone)) // its eviction may have been missed
+		}
+		if remove {
 			end = w.a.cfg.Runtime.RemoveSandbox
 		}
 		if err := end(ctx, sandbox.ID); err != nil && !errors.Is(err, runtime.ErrNotFound) {

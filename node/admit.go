@@ -12,11 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	resourcehelper "k8s.io/component-helpers/resource"
 	v1helper "k8s.io/kubernetes/pkg/apis/core/v1/helper"
-	v1qos "k8s.io/kubernetes/pkg/apis/core/v1/helper/qos"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/deviceclaims"
 	"github.com/rundigitalplatform/rookery/node/devices"
-	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )
 
@@ -185,6 +183,7 @@ func (l *ledger) release(uid types.UID) {
 type admission struct {
 	turn     int                 // of Once, at which it was confirmed
 	admitted bool                // it may, for as long as it lives
+	pressed  bool                // it came during resource pressure, so the scheduler had no better peer
 	booked   bool                // in the ledger, or rejected
 	waits    bool                // neither yet: others are ended for its sake
 	room     room                // why the ledger does not have what the pod asks for now
@@ -229,6 +228,7 @@ func (w *worker) admit() {
 		return
 	}
 	w.admission.admitted, w.admission.devices = true, given
+	w.admission.pressed = len(w.a.pressure.Conditions()) > 0
 }
 
 // begun: something of the pod is, or was, here. Called with mu.
@@ -245,10 +245,6 @@ func (w *worker) begun() bool {
 }
 
 func (a *Agent) admit(pod *v1.Pod) (map[string][]string, error) {
-	bestEffort := v1qos.GetPodQOS(pod) == v1.PodQOSBestEffort
-	if message, refused := eviction.Refuses(a.pressure.Conditions(), pod, bestEffort); refused {
-		return nil, rejection{evicted, message}
-	}
 	if reason, message := spec.Rejected(pod, a.cfg.Host); reason != "" {
 		return nil, rejection{reason, message}
 	}

@@ -52,7 +52,7 @@ func (r *registrar) allocatable() v1.ResourceList {
 		if of := thresholdOf(name); of != "" {
 			for _, t := range r.thresholds {
 				if t.Signal == of && t.Grace == 0 {
-					kept.Add(quantity(t.Value.Of(all.Value()), resource.BinarySI))
+					kept.Add(quantity(t.StopsAt(all.Value()), resource.BinarySI))
 				}
 			}
 		}

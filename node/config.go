@@ -136,7 +136,7 @@ type Config struct {
 type Resources struct {
 	// Reserved is not for pods: of CPU, memory and ephemeral-storage; nil: DefaultReserved.
 	Reserved v1.ResourceList
-	// Eviction says when pods have to go because the machine runs short; zero: as kubelet does.
+	// Eviction says when pods have to go because the machine runs short; zero: the defaults.
 	Eviction eviction.Settings
 	// Devices are given to one container each, by the resource that they are asked for by.
 	// See devices.New.

@@ -59,6 +59,9 @@ func (w *worker) noteStop(action plan.Action) {
 		w.memory[action.Container].Interrupt()
 	}
 	c := w.container(action.ID)
+	if c.starved != nil { // it is back at once: a backoff would outlast the shortage
+		w.memory[action.Container].Backoff = 0
+	}
 	if c.stopped = true; action.Unhealthy {
 		c.failed = action.Why
 	}

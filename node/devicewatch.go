@@ -9,18 +9,14 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	storagehelpers "k8s.io/component-helpers/storage/volume"
 
 	"github.com/rundigitalplatform/rookery/follow"
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/placement/inventory"
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/internal/deviceplugin"
 	"github.com/rundigitalplatform/rookery/placement"
-	"github.com/rundigitalplatform/rookery/volume"
 )
 
 const (
@@ -142,10 +138,7 @@ func (d *deviceWatch) replace(ctx context.Context, pod *v1.Pod, l lack) error {
 	if to == "" {
 		return errors.New("no machine that can run it has a free one")
 	}
-	err = d.a.cfg.Client.CoreV1().Pods(pod.Namespace).EvictV1(ctx, &policyv1.Eviction{
-		ObjectMeta:    metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},
-		DeleteOptions: metav1.NewPreconditionDeleteOptions(string(pod.UID)),
-	})
+	err = d.a.requestEviction(ctx, pod)
 	if err == nil {
 		d.a.events.Eventf(pod, v1.EventTypeWarning, evicted, "The pod lacks a device, and %s has a free one", to)
 	}
@@ -160,26 +153,9 @@ func (d *deviceWatch) destination(pod *v1.Pod, devices placement.Devices, orHere
 	for _, node := range nodes {
 		here := node.Name == d.a.cfg.Name
 		if hasCondition(&node.Status, v1.NodeReady, v1.ConditionTrue) &&
-			site.Fits(pod, node.Name) == nil && (here && orHere || !here && d.volumesFollow(site, pod, node)) {
+			site.Fits(pod, node.Name) == nil && (here && orHere || !here && d.a.volumesFollow(site, pod, node)) {
 			return node.Name
 		}
 	}
 	return ""
-}
-
-// volumesFollow tells whether the pod could have its volumes on another node.
-func (d *deviceWatch) volumesFollow(site *placement.Site, pod *v1.Pod, node *v1.Node) bool {
-	core := d.a.cfg.Informers.Core().V1()
-	return !slices.ContainsFunc(claimref.All(pod, ""), func(ref string) bool {
-		namespace, name := claimref.Split(ref, "")
-		claim, err := core.PersistentVolumeClaims().Lister().PersistentVolumeClaims(namespace).Get(name)
-		if err != nil {
-			return true
-		}
-		pv, err := core.PersistentVolumes().Lister().Get(claim.Spec.VolumeName)
-		shares := func(other *v1.Pod) bool { return other.UID != pod.UID && claimref.Uses(other, "", ref) }
-		return err != nil || pv.Spec.HostPath != nil || storagehelpers.CheckNodeAffinity(pv, node.Labels) != nil ||
-			volume.Kind(pv) == volume.KindReplicated &&
-				(slices.ContainsFunc(site.Pods(d.a.cfg.Name), shares) || !volume.Takes(node, volume.Pool(pv)))
-	})
 }

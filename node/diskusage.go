@@ -73,8 +73,13 @@ func (w *worker) usage(ctx context.Context, onDisk bool) (eviction.Usage, error)
 	if err != nil {
 		return out, err
 	}
-	out.Volumes = d.volumes.All()
-	out.Layers = d.all.Layer.Add(d.all.Logs)
+	out.Volumes, out.Layers = d.volumes.All(), d.all.Layer
+	switch logs := string(w.a.cfg.Logs); { // they count only on the disk that has them
+	case logs == "" || sameDisk(logs, w.a.node.store()):
+		out.Layers = out.Layers.Add(d.all.Logs)
+	case sameDisk(logs, w.a.cfg.Dir):
+		out.Volumes = out.Volumes.Add(d.all.Logs)
+	}
 	for i := range out.Containers {
 		u := d.containers[out.Containers[i].Name]
 		out.Containers[i].Disk = u.Layer.Bytes + u.Logs.Bytes

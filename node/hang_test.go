@@ -190,8 +190,8 @@ func TestUserIsAskedAgain(t *testing.T) {
 	})
 }
 
-// An engine that hangs keeps no pod from being evicted.
-func TestEvictionWhileEngineHangs(t *testing.T) {
+// A pod that a hung engine cannot measure is not evicted on suspicion, and the pressure is reported all the same.
+func TestPressureWhileEngineHangs(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.see(eviction.NodeFSAvailable, 500<<20, 1000<<20)
 		w.create(modest)
@@ -199,10 +199,10 @@ func TestEvictionWhileEngineHangs(t *testing.T) {
 		w.sleep(time.Second)
 		resume := w.machine.Stall("")
 		defer resume()
-		w.see(eviction.NodeFSAvailable, 50<<20, 1000<<20)
-		w.sleep(2*callTimeout + lookAtMachine + time.Second)
-		if m := w.eventOf("Evicted"); !strings.Contains(m, "The node was low on resource: ephemeral-storage") {
-			t.Errorf("the event says %q", m)
+		w.see(eviction.NodeFSAvailable, 1<<20, 1000<<20)
+		w.sleep(4 * callTimeout)
+		if events := w.told(); strings.Contains(events, "Evicted") || !strings.Contains(events, "EvictionNotPossible") {
+			t.Errorf("the events are:\n%s", events)
 		}
 	})
 }

@@ -55,7 +55,8 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 	// What the API or the scheduler would keep from a node that does not say that it can.
 	s.DeclaredFeatures = []string{ // sorted
 		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits",
-		BackupsFeature, DrainsFeature, operation.Feature, placement.OptionsFeature, SourcesFeature,
+		BackupsFeature, DrainsFeature, operation.Feature, placement.OptionsFeature, placement.PressureFeature,
+		SourcesFeature,
 	}
 	unfit := r.cfg.unfit()
 	if unfit != "" && hasCondition(s, v1.NodeReady, v1.ConditionUnknown) {

@@ -2,23 +2,14 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/node/eviction"
-	"github.com/rundigitalplatform/rookery/node/plan"
-	"github.com/rundigitalplatform/rookery/runtime"
 )
 
 // Machine is what pods run on, as far as it can run out of something. eviction.Machine
@@ -32,23 +23,25 @@ type Machine interface {
 }
 
 const (
-	// look is how often the machine is observed where nothing calls sooner: kubelet's ten seconds.
+	// lookAtMachine is how often the machine is observed where nothing calls sooner: kubelet's ten seconds.
 	lookAtMachine = 10 * time.Second
-	// An evicted pod has that long to be gone before the machine is looked at again, as in kubelet.
-	podCleanup, podCleanupPoll = 30 * time.Second, time.Second
+	// lookUnderPressure is how often it is while the Node has a condition: little is left then.
+	lookUnderPressure = 2 * time.Second
 	// hardGrace is what a pod has to end that a hard threshold, or a limit of its own, evicts.
 	hardGrace = time.Second
 )
 
-// pressure keeps the machine from running out of memory, disk or process ids: it evicts
-// pods and says in the Node that it has to.
+// pressure watches the machine's memory, disks and process ids, and sets the Node's conditions. It removes unused
+// images, and leaves pods to [relief].
 type pressure struct {
 	a          *Agent
 	thresholds []eviction.Threshold
 	wake       chan struct{}
+	room       *roomWatch
 	// Of the goroutine of run alone.
-	state             eviction.State
-	starved, helpless map[v1.ResourceName]bool // what an event was sent about since pressure began
+	state     eviction.State
+	relief    *relief
+	reclaimed time.Time // when removing images last failed to end the pressure
 
 	mu         sync.Mutex
 	conditions []v1.NodeConditionType
@@ -56,7 +49,10 @@ type pressure struct {
 }
 
 func newPressure(a *Agent, thresholds []eviction.Threshold) *pressure {
-	return &pressure{a: a, thresholds: thresholds, wake: make(chan struct{}, 1), starved: map[v1.ResourceName]bool{}, helpless: map[v1.ResourceName]bool{}}
+	return &pressure{
+		a: a, thresholds: thresholds, wake: make(chan struct{}, 1),
+		room: &roomWatch{a: a, thresholds: thresholds}, relief: newRelief(a),
+	}
 }
 
 // Conditions that the Node has.
@@ -67,26 +63,24 @@ func (p *pressure) Conditions() []v1.NodeConditionType {
 }
 
 func (p *pressure) run(ctx context.Context) {
-	if len(p.thresholds) == 0 {
-		return
-	}
-	if slices.ContainsFunc(p.thresholds, func(t eviction.Threshold) bool { return t.Signal == eviction.MemoryAvailable }) {
+	if slices.ContainsFunc(p.thresholds, ofMemory) {
 		p.a.spawn(func() {
 			if err := p.a.cfg.Resources.Machine.Alarm(ctx, p.called); err != nil && ctx.Err() == nil {
 				p.a.log.Info("memory is looked at every 10 s only", "reason", err)
 			}
 		})
 	}
-	ticker := time.NewTicker(lookAtMachine)
-	defer ticker.Stop()
-	for {
-		for pod := p.relieve(ctx); pod != nil && ctx.Err() == nil; pod = p.relieve(ctx) {
-			p.await(ctx, pod)
+	for ctx.Err() == nil {
+		if p.look(ctx) {
+			continue
+		}
+		pause := lookAtMachine
+		if len(p.Conditions()) > 0 {
+			pause = lookUnderPressure
 		}
 		select {
 		case <-ctx.Done():
-			return
-		case <-ticker.C:
+		case <-time.After(pause):
 		case <-p.wake:
 		}
 	}
@@ -99,121 +93,66 @@ func (p *pressure) called() {
 	}
 }
 
-// await returns when nothing of an evicted pod is left, or after a while.
-func (p *pressure) await(ctx context.Context, w *worker) {
-	for deadline := time.Now().Add(podCleanup); !w.discarded() && ctx.Err() == nil; {
-		if time.Now().After(deadline) {
-			p.a.log.Warn("an evicted pod takes long to go", "pod", w.name())
-			return
-		}
-		backoff.Sleep(ctx, podCleanupPoll)
-	}
-}
-
-// relieve looks at the machine, and evicts one pod if it has to; that one is returned.
-func (p *pressure) relieve(ctx context.Context) *worker {
+// look observes the machine, and stops one pod or container if it has to. It reports whether it did.
+func (p *pressure) look(ctx context.Context) (stopped bool) {
 	seen := p.observe()
-	verdict := p.state.Observe(p.thresholds, seen, p.a.cfg.Resources.Eviction.Transition, time.Now())
-	p.mu.Lock()
-	changed := !slices.Equal(p.conditions, verdict.Conditions)
-	p.conditions = verdict.Conditions
-	p.mu.Unlock()
-	if changed {
-		p.a.log.Warn("conditions of the machine changed", "pressure", verdict.Conditions)
-		p.a.node.kick()
+	met := eviction.Met(p.thresholds, seen, false)
+	// Reclaiming comes first, so that what it cures is no pressure. But it is slow, and memory cannot wait.
+	if !slices.ContainsFunc(met, eviction.Threshold.OnDisk) {
+		p.reclaimed = time.Time{}
+	} else if !slices.ContainsFunc(met, ofMemory) {
+		seen = p.reclaim(ctx, seen)
 	}
+	verdict := p.state.Observe(p.thresholds, seen, p.a.cfg.Resources.Eviction.Transition, time.Now())
+	p.publish(verdict.Conditions)
+	p.room.note(ctx, seen)
 	if len(verdict.Starved) == 0 {
-		clear(p.starved)
-		clear(p.helpless)
-		return nil
+		p.relief.reset()
+		return false
 	}
 	if !p.a.isListed() {
-		return nil // nothing is known of what runs
+		return false // nothing is known of what runs
 	}
-	first := verdict.Starved[0]
-	if short := first.Resource(); !p.starved[short] {
-		p.starved[short] = true
-		p.a.events.Eventf(p.a.nodeRef(), v1.EventTypeWarning, "EvictionThresholdMet", "Attempting to reclaim %s", short)
-	}
-	if first.OnDisk() {
-		// Copies of other peers' images go only if the unused ones were not enough.
-		for _, reclaim := range []func(context.Context) (int64, error){p.a.reclaim, p.a.images.ReclaimCopies} {
-			if _, err := reclaim(ctx); err != nil && ctx.Err() == nil {
-				p.a.log.Warn("reclaim disk", "err", err)
-			}
-			if seen = p.observe(); len(eviction.Met(p.thresholds, seen, true)) == 0 {
-				return nil
-			}
+	for _, t := range verdict.Starved {
+		if t.OnDisk() {
+			seen = p.reclaim(ctx, seen)
+		}
+		if p.relief.relieve(ctx, t, seen) {
+			return true
 		}
 	}
-	return p.evict(ctx, first, verdict.Starved, seen)
+	return false
 }
 
-// evict the first pod that can be, of those that have to go for a threshold.
-func (p *pressure) evict(ctx context.Context, t eviction.Threshold, starved []eviction.Threshold, seen eviction.Observations) *worker {
-	workers, used := map[types.UID]*worker{}, map[types.UID]eviction.Usage{}
-	var pods []*v1.Pod
-	hung := false
-	for _, w := range p.a.allWorkers() {
-		pod, active := w.active()
-		if !active {
-			continue
-		}
-		workers[pod.UID], pods = w, append(pods, pod)
-		if hung {
-			continue // the next would take as long
-		}
-		u, err := w.usage(ctx, t.OnDisk())
-		if ctx.Err() != nil {
-			return nil
-		}
-		hung = errors.Is(err, context.DeadlineExceeded)
-		if err != nil && !errors.Is(err, runtime.ErrNotFound) {
-			p.a.log.Warn("read usage of pod", "pod", w.name(), "err", err)
-		}
-		if err == nil {
-			used[pod.UID] = u
-		}
+func ofMemory(t eviction.Threshold) bool { return t.Signal == eviction.MemoryAvailable }
+
+func (p *pressure) publish(conditions []v1.NodeConditionType) {
+	p.mu.Lock()
+	changed := !slices.Equal(p.conditions, conditions)
+	p.conditions = conditions
+	p.mu.Unlock()
+	if changed {
+		p.a.log.Warn("conditions of the machine changed", "pressure", conditions)
+		p.a.node.kick()
 	}
-	eviction.Rank(t, pods, p.oneDisk(), func(pod *v1.Pod) (eviction.Usage, bool) { u, ok := used[pod.UID]; return u, ok })
-	for _, pod := range pods {
-		if eviction.Critical(pod) {
-			continue
-		}
-		var u *eviction.Usage
-		if have, ok := used[pod.UID]; ok {
-			u = &have
-		}
-		message, notes := eviction.Message(t, starved, seen, pod, u)
-		grace := hardGrace
-		if t.Grace > 0 {
-			grace = min(plan.PodGrace(pod), p.a.cfg.Resources.Eviction.MaxPodGrace)
-		}
-		condition := v1.PodCondition{Type: v1.DisruptionTarget, Status: v1.ConditionTrue, Reason: v1.PodReasonTerminationByKubelet, Message: message}
-		if w := workers[pod.UID]; w.evict(message, grace, &condition, notes) {
-			p.a.log.Warn("pod is evicted", "pod", w.name(), "reason", message)
-			return w
-		}
-	}
-	if short := t.Resource(); !p.helpless[short] {
-		p.helpless[short] = true
-		p.a.log.Warn("no pod can be evicted", "short", short)
-		p.a.events.Eventf(p.a.nodeRef(), v1.EventTypeWarning, "EvictionNotPossible",
-			"The peer is low on %s and has no pod that may be evicted: %s", short, relief(short))
-	}
-	return nil
 }
 
-// relief is what a person can do about it.
-func relief(short v1.ResourceName) string {
-	switch short {
-	case v1.ResourceMemory:
-		return "find what else uses memory with `ps aux --sort=-rss | head` and stop it, or add memory"
-	case v1.ResourceEphemeralStorage:
-		return "see with `df -h`, `df -i` and `du -xh --max-depth=2 /` what other than pods fills the disk, and remove it"
+// reclaim removes unused images, unless it has just tried that, and returns what is left then.
+func (p *pressure) reclaim(ctx context.Context, seen eviction.Observations) eviction.Observations {
+	if !p.a.isListed() || time.Since(p.reclaimed) < lookAtMachine {
+		return seen
 	}
-	return "see with `ps -eLf` what other than pods has so many processes and threads, and end it, " +
-		"or raise the sysctl kernel.pid_max"
+	// Copies of other peers' images go only if the unused ones were not enough.
+	for _, reclaim := range []func(context.Context) (int64, error){p.a.reclaim, p.a.images.ReclaimCopies} {
+		if _, err := reclaim(ctx); err != nil && ctx.Err() == nil {
+			p.a.log.Warn("reclaim disk", "err", err)
+		}
+		if seen = p.observe(); !slices.ContainsFunc(eviction.Met(p.thresholds, seen, true), eviction.Threshold.OnDisk) {
+			return seen
+		}
+	}
+	p.reclaimed = time.Now()
+	return seen
 }
 
 func (p *pressure) observe() eviction.Observations {
@@ -232,71 +171,8 @@ func (p *pressure) observe() eviction.Observations {
 	return seen
 }
 
-// oneDisk: volumes and containers are on the same file system.
-func (p *pressure) oneDisk() bool {
-	device := func(dir string) (uint64, error) {
-		info, err := os.Stat(dir)
-		if err != nil {
-			return 0, err
-		}
-		st, ok := info.Sys().(*syscall.Stat_t)
-		if !ok {
-			return 0, fmt.Errorf("stat %s: %w", dir, os.ErrInvalid)
-		}
-		return uint64(st.Dev), nil
-	}
-	nodeFS, err1 := device(p.a.cfg.Dir)
-	imageFS, err2 := device(p.a.node.store())
-	return err1 != nil || err2 != nil || nodeFS == imageFS
-}
-
-// active is the pod if it runs, or is about to, and has not been told to end.
-func (w *worker) active() (*v1.Pod, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.pod, w.view.sandbox != nil && w.ending.halt.Since.IsZero() && !w.steps.closed
-}
-
-// evict ends the pod for good: it fails, and nothing of it is kept but the object. False:
-// it is about to end anyway.
-func (w *worker) evict(message string, grace time.Duration, condition *v1.PodCondition, notes map[string]string) bool {
-	w.mu.Lock()
-	if !w.ending.halt.Since.IsZero() || w.steps.closed {
-		w.mu.Unlock()
-		return false
-	}
-	pod := w.pod
-	if condition != nil {
-		condition.LastTransitionTime = metav1.Now()
-	}
-	w.giveUp(evicted, message, grace, condition)
-	w.mu.Unlock()
-	w.a.events.AnnotatedEventf(pod, notes, v1.EventTypeWarning, evicted, "%s", message)
-	w.kick()
-	return true
-}
-
-// The reasons are kubelet's.
-const (
-	evicted     = "Evicted"
-	unexpected  = "UnexpectedAdmissionError"
-	outOfPrefix = "OutOf" // and a resource
-)
-
-// giveUp lets the pod end as failed and leave nothing behind. Called with mu.
-func (w *worker) giveUp(reason, message string, grace time.Duration, condition *v1.PodCondition) {
-	w.ending.reason, w.ending.message, w.ending.disruption = reason, message, condition
-	w.ending.halt.Since, w.ending.halt.Grace, w.ending.halt.Discard = time.Now(), grace, true
-}
-
-// givenUp says whether that is the reason of a pod that was evicted or rejected.
-func givenUp(reason string) bool {
-	return reason == evicted || reason == preempting || reason == unexpected || strings.HasPrefix(reason, outOfPrefix)
-}
-
-// discarded: nothing of the pod is left on this machine.
-func (w *worker) discarded() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.ending.torn == 2 || w.steps.closed
+// sameDisk reports whether two directories are on one file system, or that cannot be told.
+func sameDisk(a, b string) bool {
+	var one, other syscall.Stat_t
+	return syscall.Stat(a, &one) != nil || syscall.Stat(b, &other) != nil || one.Dev == other.Dev
 }

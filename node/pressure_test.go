@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -87,75 +88,79 @@ spec: {containers: [{name: late, image: "localhost/hello:1"}]}
 `
 )
 
-// Memory runs out: the pod that uses more than it asked for goes, with its files, then the
-// next one; a critical one never. The Node says so for five minutes more, and takes in
-// nothing that does not ask for memory.
-func TestMemoryPressure(t *testing.T) {
+// use sets the memory of containers, by name.
+func (w *world) use(memory map[string]int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.used = memory
+}
+
+// A container that leaks is restarted in place, each time at once. Its neighbours stay, and new pods start.
+func TestLeakingContainerIsRestartedInPlace(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.see(eviction.MemoryAvailable, 500<<20, 1<<30)
-		w.mu.Lock()
-		w.used = map[string]int64{"critical": 500 << 20}
-		w.mu.Unlock()
 		w.create(modest)
 		w.create(greedy)
 		w.create(critical)
-		w.sleep(15 * time.Second)
-		if have := w.conditions(); have != "Ready(KubeletReady)" || len(w.sandboxes()) != 3 {
-			t.Fatalf("before: %s, %d sandboxes", have, len(w.sandboxes()))
-		}
+		w.use(map[string]int64{"critical": 500 << 20})
 		w.see(eviction.MemoryAvailable, 99<<20, 1<<30)
-		w.alarm() // at once, not only after ten seconds
-		w.settle()
+		w.sleep(time.Minute)
+		w.expect("greedy", "Running ready=True busy:running")
 		if have := w.conditions(); have != "MemoryPressure(KubeletHasInsufficientMemory) Ready(KubeletReady)" {
 			t.Errorf("conditions: %s", have)
 		}
-		want := "Failed Evicted: The node was low on resource: memory. Threshold quantity: 100Mi, available: 99Mi. Container busy was using 8Mi, request is 0, has larger consumption of memory. (True TerminationByKubelet)"
+		for i := 1; i <= 4; i++ {
+			w.use(map[string]int64{"critical": 500 << 20, "busy": 300 << 20})
+			w.alarm()
+			w.settle()
+			w.use(map[string]int64{"critical": 500 << 20})
+			w.sleep(3 * time.Second)
+			w.expect("greedy", fmt.Sprintf("Running ready=True busy:running*%d", i))
+		}
+		w.create(lateComer)
+		for _, name := range []string{"modest", "critical", "late"} {
+			w.expect(name, "Running ready=True "+name+":running")
+		}
+		if _, err := os.Stat(w.dir + "/uid-greedy/volumes/v"); err != nil {
+			t.Errorf("its volume is gone: %v", err)
+		}
+		w.see(eviction.MemoryAvailable, 500<<20, 1<<30)
+		w.sleep(20 * time.Second)
+		if have := w.conditions(); have != "Ready(KubeletReady)" {
+			t.Errorf("after the cure: %s", have)
+		}
+		events := w.told()
+		for _, want := range []string{
+			"Node/p1 Warning EvictionThresholdMet: Attempting to reclaim memory",
+			"Node/p1 Warning EvictionNotPossible: The peer is low on memory, and stopping a pod would not help: find what",
+			"Killing: The node was low on resource: memory. Threshold quantity: 100Mi, available: 99Mi. Container busy was using 300Mi",
+		} {
+			if strings.Count(events, want) != 1 {
+				t.Errorf("not one event %q in\n%s", want, events)
+			}
+		}
+	})
+}
+
+// A pod whose container would not start again is evicted, with its files, and stays so.
+func TestMemoryPressure(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.use(map[string]int64{"busy": 300 << 20})
+		w.create(modest)
+		w.create(strings.Replace(greedy, "spec: {", "spec: {restartPolicy: OnFailure, ", 1))
+		w.see(eviction.MemoryAvailable, 99<<20, 1<<30)
+		w.alarm() // at once, not only after ten seconds
+		w.settle()
+		want := "Failed Evicted: The node was low on resource: memory. Threshold quantity: 100Mi, available: 99Mi. " +
+			"Container busy was using 300Mi, request is 0, has larger consumption of memory. (True TerminationByKubelet)"
 		if have := w.fate("greedy"); have != want {
 			t.Errorf("greedy: %s\nwant %s", have, want)
 		}
-		if _, err := os.Stat(w.dir + "/uid-greedy"); err == nil || len(w.sandboxes()) != 2 {
+		if _, err := os.Stat(w.dir + "/uid-greedy"); err == nil || len(w.sandboxes()) != 1 {
 			t.Errorf("greedy has left files (%v) or a sandbox (%d)", err, len(w.sandboxes()))
 		}
-		w.see(eviction.MemoryAvailable, 500<<20, 1<<30)
-		w.sleep(30 * time.Second)
-		if have := w.fate("modest"); !strings.HasPrefix(have, "Running") {
-			t.Errorf("modest although there is memory again: %s", have)
-		}
-		w.create(lateComer)
-		if have, want := w.fate("late"), "Failed Evicted: Pod was rejected: The node had condition: [MemoryPressure]. "; have != want {
-			t.Errorf("late: %s, want %s", have, want)
-		}
 		w.see(eviction.MemoryAvailable, 0, 1<<30)
-		w.sleep(15 * time.Second)
-		if have := w.fate("modest"); !strings.HasPrefix(have, "Failed Evicted: The node was low on resource: memory.") {
-			t.Errorf("modest: %s", have)
-		}
 		w.sleep(time.Minute)
-		if have := w.fate("critical"); !strings.HasPrefix(have, "Running") {
-			t.Errorf("critical: %s", have)
-		}
-		w.see(eviction.MemoryAvailable, 500<<20, 1<<30)
-		w.sleep(4 * time.Minute)
-		if have := w.conditions(); !strings.Contains(have, "MemoryPressure") {
-			t.Errorf("too early: %s", have)
-		}
-		w.sleep(90 * time.Second)
-		if have := w.conditions(); have != "Ready(KubeletReady)" {
-			t.Errorf("after the transition period: %s", have)
-		}
-		events := w.told()
-		if n := strings.Count(events, "EvictionNotPossible"); n != 1 {
-			t.Errorf("%d events say that no pod can be evicted", n)
-		}
-		for _, want := range []string{
-			"Node/p1 Warning EvictionNotPossible: The peer is low on memory and has no pod that may be evicted: find what else uses memory with `ps",
-			"Node/p1 Warning EvictionThresholdMet: Attempting to reclaim memory", "Pod/greedy Warning Evicted: The node was low on resource: memory.",
-			"Pod/late Warning Evicted: The node had condition: [MemoryPressure]. ",
-		} {
-			if !strings.Contains(events, want) {
-				t.Errorf("no event %q in\n%s", want, events)
-			}
-		}
+		w.expect("modest", "Running ready=True modest:running")
 		// Another daemon finds them as they are.
 		w.stop()
 		w.start()
@@ -175,22 +180,23 @@ func TestSoftThreshold(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.stop()
 		w.config.Eviction = eviction.Settings{
-			Soft: map[string]string{"pid.available": "1000"}, SoftGrace: map[string]string{"pid.available": "1m"},
+			Soft: map[string]string{"memory.available": "400Mi"}, SoftGrace: map[string]string{"memory.available": "1m"},
 			Transition: 20 * time.Second, MaxPodGrace: 15 * time.Second,
 		}
 		w.start()
 		w.script["busy"] = func(ctx context.Context, _ memory.Process) int { <-ctx.Done(); return 137 }
-		w.create(greedy)
-		w.see(eviction.PIDAvailable, 999, 32768)
+		w.use(map[string]int64{"busy": 300 << 20})
+		w.create(strings.Replace(greedy, "spec: {", "spec: {restartPolicy: Never, ", 1))
+		w.see(eviction.MemoryAvailable, 399<<20, 1<<30)
 		w.sleep(65 * time.Second)
-		if have := w.conditions(); !strings.Contains(have, "PIDPressure(KubeletHasInsufficientPID)") || !strings.HasPrefix(w.fate("greedy"), "Running : ") {
+		if have := w.conditions(); !strings.Contains(have, "MemoryPressure") || !strings.HasPrefix(w.fate("greedy"), "Running : ") {
 			t.Fatalf("within the period: %s, %s", have, w.fate("greedy"))
 		}
 		w.sleep(10 * time.Second)
-		if have := w.fate("greedy"); !strings.HasPrefix(have, "Running Evicted: The node was low on resource: pids. Threshold quantity: 1k, available: 999. ") {
+		if have := w.fate("greedy"); !strings.HasPrefix(have, "Running Evicted: The node was low on resource: memory. Threshold quantity: 400Mi, available: 399Mi. ") {
 			t.Errorf("after the period: %s", have)
 		}
-		w.see(eviction.PIDAvailable, 9999, 32768)
+		w.see(eviction.MemoryAvailable, 700<<20, 1<<30)
 		w.sleep(13 * time.Second)
 		if have := w.fate("greedy"); !strings.HasPrefix(have, "Failed Evicted") {
 			t.Errorf("after its grace: %s", have)
@@ -202,35 +208,63 @@ func TestSoftThreshold(t *testing.T) {
 	})
 }
 
-// Disk runs out: what nobody needs goes first, and pods only if that does not help.
+// Disk runs out: what nobody needs goes first, and then there was no pressure. A pod goes only when next to nothing is
+// left, and only the one that fills the disk.
 func TestDiskPressure(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.see(eviction.NodeFSAvailable, 500<<20, 1000<<20)
-		reclaimed := 0
+		const disk = 1 << 40
+		var reclaimed atomic.Int32
 		w.agent.reclaim = func(context.Context) (int64, error) {
-			reclaimed++
-			if reclaimed == 1 {
-				w.see(eviction.NodeFSAvailable, 500<<20, 1000<<20)
+			if reclaimed.Add(1) == 1 {
+				w.see(eviction.NodeFSAvailable, 130<<30, disk)
 			}
 			return 0, nil
 		}
 		w.mu.Lock()
-		w.disk = map[string]int64{"busy": 30 << 20}
+		w.disk = map[string]int64{"busy": 3 << 30}
 		w.mu.Unlock()
 		w.create(modest)
 		w.create(greedy)
-		w.see(eviction.NodeFSAvailable, 50<<20, 1000<<20)
+		w.see(eviction.NodeFSAvailable, 50<<20, disk)
 		w.sleep(11 * time.Second)
-		if reclaimed != 1 || !strings.HasPrefix(w.fate("greedy"), "Running") || !strings.Contains(w.conditions(), "DiskPressure(KubeletHasDiskPressure)") {
-			t.Fatalf("reclaimed %d times, greedy is %s, %s", reclaimed, w.fate("greedy"), w.conditions())
+		if have := w.conditions(); reclaimed.Load() != 1 || have != "Ready(KubeletReady)" || w.roomFaults() != "" {
+			t.Fatalf("reclaimed %d times, %s, %s", reclaimed.Load(), have, w.roomFaults())
 		}
-		w.see(eviction.NodeFSAvailable, 50<<20, 1000<<20)
-		w.sleep(10 * time.Second)
-		want := "Failed Evicted: The node was low on resource: ephemeral-storage. Threshold quantity: 100Mi, available: 50Mi. Container busy was using 30Mi, request is 0, has larger consumption of ephemeral-storage. (True TerminationByKubelet)"
-		if have := w.fate("greedy"); have != want || reclaimed < 2 {
-			t.Errorf("greedy: %s\nwant %s; reclaimed %d times", have, want, reclaimed)
+		w.see(eviction.NodeFSAvailable, 3<<30, disk)
+		w.sleep(11 * time.Second)
+		want := "peer p1 is running out of disk space: 3GiB of 1TiB are free under " + w.dir + ". In use: images 0B, " +
+			"containers' layers and logs 3GiB (pod default/greedy has 3GiB), volumes 0B, other files 1018GiB"
+		if have := w.roomFaults(); have != want || w.conditions() != "Ready(KubeletReady)" {
+			t.Errorf("the early warning: %s\nwant %s\n%s", have, want, w.conditions())
+		}
+		w.see(eviction.NodeFSAvailable, 500<<20, disk)
+		w.sleep(time.Minute)
+		w.expect("greedy", "Running ready=True busy:running")
+		if have := w.conditions(); !strings.Contains(have, "DiskPressure(KubeletHasDiskPressure)") {
+			t.Errorf("with 500 MiB: %s", have)
+		}
+		w.see(eviction.NodeFSAvailable, 50<<20, disk)
+		w.sleep(time.Minute)
+		want = "Failed Evicted: The node was low on resource: ephemeral-storage. Threshold quantity: 256Mi, available: 50Mi. " +
+			"Container busy was using 3Gi, request is 0, has larger consumption of ephemeral-storage. (True TerminationByKubelet)"
+		if have := w.fate("greedy"); have != want {
+			t.Errorf("greedy: %s\nwant %s", have, want)
+		}
+		w.create(lateComer)
+		w.sleep(time.Minute)
+		w.expect("modest", "Running ready=True modest:running")
+		w.expect("late", "Running ready=True late:running")
+		w.see(eviction.NodeFSAvailable, 130<<30, disk)
+		w.sleep(20 * time.Second)
+		if have := w.conditions(); have != "Ready(KubeletReady)" || w.roomFaults() != "" {
+			t.Errorf("after the cure: %s, %s", have, w.roomFaults())
 		}
 	})
+}
+
+func (w *world) roomFaults() (all string) {
+	w.agent.RoomFaults(func(_, what, _ string) { all += what })
+	return all
 }
 
 // Pods that have more on disk than their own limits allow are evicted; those that have no

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -95,6 +96,7 @@ func (w *worker) health() map[string]plan.Health {
 				h.Grace = failed.TerminationGracePeriodSeconds
 			}
 		}
+		h.Grace = cmp.Or(w.container(p.id).starved, h.Grace)
 		out[name] = h
 	}
 	return out

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/node/plan"
@@ -45,6 +47,21 @@ func (w *worker) report(now time.Time, done bool) v1.PodStatus {
 	w.reportResize(&out, now)
 	w.reports.status = &out
 	return out
+}
+
+// UnreadyPod returns the status of a pod of this peer, if it is not Ready. The API has an older one while it takes no
+// writes, as on a full disk.
+func (a *Agent) UnreadyPod(uid types.UID) (actual v1.PodStatus, unready bool) {
+	w := a.worker(uid)
+	if w == nil {
+		return actual, false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.reports.status == nil || podutil.IsPodReadyConditionTrue(*w.reports.status) {
+		return actual, false
+	}
+	return *w.reports.status.DeepCopy(), true
 }
 
 func (w *worker) reportContainer(c *v1.Container, now time.Time) status.Container {

@@ -96,6 +96,7 @@ type container struct {
 	pid        int               // of one of its processes; 0: none is known
 	gone       bool              // it has no process, whatever the engine has last said
 	unhealthy  string            // why it must be restarted; empty: it need not
+	starved    *int64            // its grace in seconds, if that is for resource pressure; else nil
 	stopped    bool              // this daemon has stopped it
 	failed     string            // the probe or hook for which it did; empty: it was an ordinary stop
 	hookFailed string            // how a postStart hook of its options has failed; empty: none has

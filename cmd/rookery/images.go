@@ -22,7 +22,8 @@ type imageConfig struct {
 
 func (c *imageConfig) flags(f *pflag.FlagSet) {
 	f.IntVar(&c.MaxPulls, "max-parallel-pulls", 3, "how many images are pulled at the same time; 1: one after the other")
-	f.IntVar(&c.High, "image-gc-high", 85, "percent of the disk at which unused images are removed; 100: never")
+	f.IntVar(&c.High, "image-gc-high", 0, "percent of the disk at which unused images are removed; 100: never "+
+		"(default: 85, but not while 4 GiB are free)")
 	f.IntVar(&c.Low, "image-gc-low", 80, "percent of the disk down to which unused images are removed")
 	f.Var(cli.DurationOrZero(&c.MinAge, 2*time.Minute), "image-min-age",
 		"how long an image stays at least after it was pulled or used")

@@ -39,7 +39,8 @@ func (c *resourcesConfig) flags(f *pflag.FlagSet) {
 	f.StringToStringVar(&c.Reserved, "system-reserved", nil, "cpu, memory and ephemeral-storage that are not for pods (default: cpu=100m,memory=100Mi)")
 	f.StringToStringVar(&c.Hard, "eviction-hard", nil, "what has to be left or pods are evicted at once, "+
 		"SIGNAL=QUANTITY or SIGNAL=PERCENT%; 0% turns one off (default: memory.available=100Mi, nodefs.available=10%, "+
-		"nodefs.inodesFree=5%, imagefs.available=15%, imagefs.inodesFree=5%)")
+		"nodefs.inodesFree=5%, imagefs.available=15%, imagefs.inodesFree=5%; those of disks are capped at 2 GiB, "+
+		"and evict only below 1% or 256 MiB)")
 	f.StringToStringVar(&c.Soft, "eviction-soft", nil, "what has to be left or pods are evicted after a while, as --eviction-hard")
 	f.StringToStringVar(&c.SoftGrace, "eviction-soft-grace-period", nil, "how long each signal of --eviction-soft has to last, SIGNAL=DURATION")
 	f.StringToStringVar(&c.Reclaim, "eviction-minimum-reclaim", nil, "how much beyond a threshold has to be won once pods were evicted for it")

@@ -99,7 +99,7 @@ func TestObserve(t *testing.T) {
 		{10 * time.Second, 900, 500, "[] []"},
 	} {
 		now = now.Add(tt.after)
-		v := s.Observe(thresholds, Observations{MemoryAvailable: {tt.memory, 1000}, NodeFSAvailable: {tt.disk, 1000}}, DefaultTransition, now)
+		v := s.Observe(thresholds, Observations{MemoryAvailable: {tt.memory, 1000}, NodeFSAvailable: {tt.disk, 1000}}, 5*time.Minute, now)
 		starved := []string{}
 		for _, x := range v.Starved {
 			starved = append(starved, fmt.Sprintf("%s<%d", x.Signal, x.Value.Of(1000)))
@@ -108,7 +108,7 @@ func TestObserve(t *testing.T) {
 			t.Errorf("%d: have %s, want %s", i, have, tt.want)
 		}
 	}
-	if v := s.Observe(thresholds, nil, DefaultTransition, now.Add(time.Hour)); len(v.Conditions)+len(v.Starved) != 0 {
+	if v := s.Observe(thresholds, nil, 5*time.Minute, now.Add(time.Hour)); len(v.Conditions)+len(v.Starved) != 0 {
 		t.Errorf("nothing could be seen: %+v", v)
 	}
 }

@@ -103,7 +103,7 @@ func Message(t Threshold, starved []Threshold, seen Observations, pod *v1.Pod, u
 	fmt.Fprintf(&b, "The node was low on resource: %v. ", short)
 	for _, s := range starved {
 		if o, ok := seen[s.Signal]; ok && s.Resource() == short {
-			fmt.Fprintf(&b, "Threshold quantity: %v, available: %v. ", quantity(s.Signal, s.Value.Of(o.Capacity)), quantity(s.Signal, o.Available))
+			fmt.Fprintf(&b, "Threshold quantity: %v, available: %v. ", quantity(s.Signal, s.StopsAt(o.Capacity)), quantity(s.Signal, o.Available))
 			break
 		}
 	}
@@ -162,6 +162,8 @@ func quantity(s Signal, n int64) string {
 
 // Refuses says whether a pod may not begin on a Node with these conditions, and why: only
 // memory is short and it requests some, or tolerates that, or it is critical, then it may.
+//
+// Deprecated: pressure keeps no pod out. The scheduler prefers other peers.
 func Refuses(conditions []v1.NodeConditionType, pod *v1.Pod, bestEffort bool) (string, bool) {
 	if len(conditions) == 0 || Critical(pod) {
 		return "", false

@@ -1,10 +1,11 @@
-// Package eviction decides when a machine is so short of memory, disk or process ids
-// that pods have to go, which of them, and what they are told: kubelet's rules, as pure
-// functions of what was observed. It also reads the machine. Package node measures pods,
-// carries out what is decided, and says so in the Node.
+// Package eviction decides when a machine is short of memory, disk or process ids, which pod is
+// stopped for that, and what it is told, as pure functions of what was observed. Signals and ranking are
+// kubelet's, but a pod is stopped only if that helps: see [Plan]. It also reads the machine. Package node
+// measures pods, carries out what is decided, and says so in the Node.
 package eviction
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -72,6 +73,7 @@ func (t Threshold) OnDisk() bool {
 type Value struct {
 	Amount int64
 	Share  float64
+	Cap    int64 // the most that Share comes to; 0: no cap
 }
 
 // Of the capacity.
@@ -79,7 +81,11 @@ func (v Value) Of(capacity int64) int64 {
 	if v.Amount != 0 {
 		return v.Amount
 	}
-	return int64(float64(capacity) * v.Share)
+	share := int64(float64(capacity) * v.Share)
+	if v.Cap != 0 {
+		return min(share, v.Cap)
+	}
+	return share
 }
 
 // Threshold is met while less than Value is available.
@@ -91,7 +97,13 @@ type Threshold struct {
 	Grace time.Duration
 	// Reclaim is how much beyond Value has to be available for it not to be met any more.
 	Reclaim Value
+	// Stop is what has to be left or pods are stopped. Between it and Value only images are removed, and new pods
+	// prefer other peers. Zero, as in every threshold that a user has set: pods are stopped at Value.
+	Stop Value
 }
+
+// StopsAt returns the amount below which pods are stopped, on a resource of that capacity.
+func (t Threshold) StopsAt(capacity int64) int64 { return cmp.Or(t.Stop, t.Value).Of(capacity) }
 
 // Settings are what an operator says, by the names of kubelet's flags. Amounts are
 // quantities (100Mi) or percentages (10%).
@@ -111,11 +123,17 @@ type Settings struct {
 	MaxPodGrace time.Duration
 }
 
-// DefaultTransition is kubelet's: so that a pod that comes back where another was evicted
-// does not make the Node flap.
-const DefaultTransition = 5 * time.Minute
+// DefaultTransition keeps a Node's condition from flapping between two observations. Kubelet has five minutes.
+const DefaultTransition = 15 * time.Second
 
-// Defaults are kubelet's hard thresholds.
+// The caps of the default disk thresholds. A share alone would leave 150 GB of a 1 TB disk unused.
+const (
+	pressureBytes, pressureInodes = 2 << 30, 50_000   // room for a large image
+	stopBytes, stopInodes         = 256 << 20, 10_000 // room for the cluster's state and Podman's
+	stopShare                     = 0.01
+)
+
+// Defaults are kubelet's hard thresholds. [Settings.Thresholds] caps those of disks.
 func Defaults() map[string]string {
 	return map[string]string{
 		string(MemoryAvailable): "100Mi", string(NodeFSAvailable): "10%", string(NodeFSInodesFree): "5%",
@@ -130,6 +148,11 @@ func (s Settings) Thresholds() ([]Threshold, error) {
 	out, err := parse("eviction-hard", hard)
 	if err != nil {
 		return nil, err
+	}
+	for i := range out {
+		if _, set := s.Hard[string(out[i].Signal)]; !set && out[i].OnDisk() {
+			out[i] = capped(out[i])
+		}
 	}
 	soft, err := parse("eviction-soft", s.Soft)
 	if err != nil {
@@ -157,11 +180,20 @@ func (s Settings) Thresholds() ([]Threshold, error) {
 	for _, r := range reclaim {
 		for i := range out {
 			if out[i].Signal == r.Signal {
-				out[i].Reclaim = r.Value
+				out[i].Reclaim, out[i].Stop = r.Value, Value{} // it counts from where pods are stopped
 			}
 		}
 	}
 	return out, nil
+}
+
+// capped returns a default disk threshold with its caps.
+func capped(t Threshold) Threshold {
+	t.Value.Cap, t.Stop = pressureBytes, Value{Share: stopShare, Cap: stopBytes}
+	if t.Resource() == inodes {
+		t.Value.Cap, t.Stop.Cap = pressureInodes, stopInodes
+	}
+	return t
 }
 
 func parse(setting string, from map[string]string) ([]Threshold, error) {

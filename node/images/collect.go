@@ -22,6 +22,9 @@ const (
 	// checkImages is how often the engine is asked what is here, as in kubelet, and how
 	// soon another try is made to free a disk that nothing could be freed of.
 	checkImages = 5 * time.Minute
+	// By default, images are removed only below collectBelow free bytes, and until collectUntil are free.
+	collectBelow, collectUntil = 4 << 30, 5 << 30
+	defaultLow                 = 80
 )
 
 // Run looks after the disk until ctx ends.
@@ -73,10 +76,14 @@ func (m *Manager) full() int64 {
 // excess is how much has to go from the disk, by kubelet's count.
 func (p Policy) excess(d Disk) int64 {
 	free := min(d.Free, d.Total)
-	if d.Total <= 0 || p.High >= 100 || 100-int(free*100/d.Total) < p.High {
+	if d.Total <= 0 || p.High >= 100 || 100-int(free*100/d.Total) < p.High || p.capped && free >= collectBelow {
 		return 0
 	}
-	return d.Total*int64(100-p.Low)/100 - free
+	until := d.Total * int64(100-p.Low) / 100
+	if p.capped && p.Low == defaultLow {
+		until = min(until, collectUntil)
+	}
+	return until - free
 }
 
 // collect removes what is too old, and what the disk has no room for.

@@ -29,6 +29,26 @@ func TestExcess(t *testing.T) {
 	}
 }
 
+func TestDefaultCollectionIsCappedInBytes(t *testing.T) {
+	const gib = 1 << 30
+	for _, tt := range []struct {
+		policy            Policy
+		free, total, want int64
+	}{
+		{Policy{}, 10 * gib, 250 * gib, 0},
+		{Policy{}, 3 * gib, 250 * gib, 2 * gib},
+		{Policy{}, 3 * gib, 10 * gib, 0},
+		{Policy{}, gib, 10 * gib, gib},
+		{Policy{High: 85}, 10 * gib, 250 * gib, 40 * gib},
+		{Policy{Low: 50}, 3 * gib, 250 * gib, 122 * gib},
+	} {
+		p, err := tt.policy.WithDefaults()
+		if got := p.excess(Disk{tt.total, tt.free}); err != nil || got != tt.want {
+			t.Errorf("%+v: %d, %v", tt, got, err)
+		}
+	}
+}
+
 // A disk that is 85 % full is freed until it is 80 % full, of what was not used for longest.
 func TestCollect(t *testing.T) {
 	bubble(t, func(t *testing.T, file string) {

@@ -67,7 +67,7 @@ type Policy struct {
 	// and the same SD card.
 	MaxPulls int
 	// High and Low are percent of the disk: at High images are removed until Low. 0: 85
-	// and 80, as in kubelet. A High of 100 turns that off.
+	// and 80, as in kubelet, but with a High of 0 none is removed while 4 GiB are free. A High of 100 turns that off.
 	High, Low int
 	// MinAge is how long an image is kept after it was pulled or last used; 0: 2 min, as in kubelet.
 	MinAge time.Duration
@@ -81,6 +81,8 @@ type Policy struct {
 	CopyRate int64
 	// CheckEvery is how often this peer, while it leads, asks registries whether tags have moved; 0: never.
 	CheckEvery time.Duration
+
+	capped bool // High is the default
 }
 
 // WithDefaults is the policy with its zero fields filled in, or why it makes no sense.
@@ -89,10 +91,10 @@ func (p Policy) WithDefaults() (Policy, error) {
 		p.MaxPulls = 3
 	}
 	if p.High == 0 {
-		p.High = 85
+		p.High, p.capped = 85, true
 	}
 	if p.Low == 0 {
-		p.Low = min(80, p.High)
+		p.Low = min(defaultLow, p.High)
 	}
 	if p.MinAge == 0 {
 		p.MinAge = 2 * time.Minute

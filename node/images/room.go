@@ -10,6 +10,8 @@ import (
 const (
 	// copyMargin is the percent of the disk that copies leave free beyond where images are collected or pods evicted.
 	copyMargin = 2
+	// copyMarginCap is the most that this comes to, in bytes.
+	copyMarginCap = 1 << 30
 	// holdCopies is for how long none is made after some had to go: what was short may not be bytes, but inodes.
 	holdCopies = time.Hour
 )
@@ -17,8 +19,12 @@ const (
 // fits says whether a copy leaves the disk clear of eviction, and of collection unless it takes a hundredth of the room
 // at most: a large disk that is mostly full has much left. While it is loaded it is there twice.
 func (p Policy) fits(d Disk, evictAt, size int64) bool {
-	left := d.Free - 2*size - d.Total*copyMargin/100
-	return left >= evictAt && (left >= d.Total*int64(100-p.High)/100 || size <= (left-evictAt)/100)
+	left := d.Free - 2*size - min(d.Total*copyMargin/100, copyMarginCap)
+	collectAt := d.Total * int64(100-p.High) / 100
+	if p.capped {
+		collectAt = min(collectAt, collectBelow)
+	}
+	return left >= evictAt && (left >= collectAt || size <= (left-evictAt)/100)
 }
 
 // room is nil if a copy of so many bytes may be made.

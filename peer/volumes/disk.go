@@ -19,8 +19,11 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/plain"
 )
 
+// leastReserve caps the hundredth of a disk that volumes always leave free.
+const leastReserve = 256 << 20
+
 // reserveOf is how much of a directory's disk volumes leave free: a ninth more than that at which pods
-// are evicted, and a hundredth of the disk at least.
+// are stopped, and at least a hundredth of the disk or [leastReserve].
 func reserveOf(dir string, settings eviction.Settings) (int64, error) {
 	thresholds, err := settings.Thresholds()
 	if err != nil {
@@ -31,10 +34,10 @@ func reserveOf(dir string, settings eviction.Settings) (int64, error) {
 		return 0, fmt.Errorf("look at the disk of %s: %w", dir, err)
 	}
 	size := int64(disk.Blocks) * int64(disk.Bsize)
-	reserve := size / 100
+	reserve := min(size/100, leastReserve)
 	for _, t := range thresholds {
 		if t.Signal == eviction.NodeFSAvailable || t.Signal == eviction.ImageFSAvailable {
-			reserve = max(reserve, t.Value.Of(size)/9*10)
+			reserve = max(reserve, t.StopsAt(size)/9*10)
 		}
 	}
 	return reserve, nil

@@ -20,10 +20,10 @@ func TestReserveOf(t *testing.T) {
 		hard, soft map[string]string
 		want       float64 // of the disk
 	}{
-		"by default":          {nil, nil, 15. / 90},
-		"a lower threshold":   {map[string]string{"imagefs.available": "3%"}, nil, 10. / 90},
+		"by default":          {nil, nil, min(size/100, 256<<20) / .9 / size},
+		"a user's threshold":  {map[string]string{"imagefs.available": "3%"}, nil, 3. / 90},
 		"a soft one":          {nil, map[string]string{"nodefs.available": "27%"}, 27. / 90},
-		"no pods are evicted": {map[string]string{"imagefs.available": "0%", "nodefs.available": "0%"}, nil, 1. / 100},
+		"no pods are evicted": {map[string]string{"imagefs.available": "0%", "nodefs.available": "0%"}, nil, min(size/100, 256<<20) / size},
 		"an amount": {
 			map[string]string{"imagefs.available": "0%", "nodefs.available": "900Gi"}, nil, 1000 << 30 / size,
 		},
