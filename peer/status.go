@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/component-base/metrics/legacyregistry"
 
 	"github.com/rundigitalplatform/rookery/alert/feed"
@@ -65,6 +66,7 @@ func (p *Peer) composeStatus() error {
 				return unread != nil || !to.Off && to.To != "" && to.SavesVolumes()
 			},
 			SelfChecks: p.newSelfCheck().Problems, Unreached: p.prober.Unreached, FencedPod: fencedPod(p),
+			UnreadyPod: func(uid types.UID) (corev1.PodStatus, bool) { return p.agent.UnreadyPod(uid) },
 			NeedsLease: func(pod *corev1.Pod) bool { return p.holder.Applies(pod) },
 			Volumes: func(ctx context.Context) []admin.Problem {
 				return append(p.volumes.Survey.Problems(ctx), p.operations.routes.Problems()...)
@@ -148,6 +150,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 			p.volumes.Binder.Problems, p.backupSite.PlaceProblems, siteProblems, settingsProblems(p),
 			pausedFolders(p),
 			p.rehearsal.Remarks,
+			roomProblems(p),
 		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {

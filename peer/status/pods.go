@@ -33,7 +33,7 @@ func Pods(pods []*corev1.Pod, now time.Time, warning func(*corev1.Pod) string) a
 	})
 	out := admin.Pods{ByPeer: map[string]int{}}
 	for _, pod := range pods {
-		if pod.Status.Phase == corev1.PodSucceeded || podoptions.Done(pod) {
+		if pod.Status.Phase == corev1.PodSucceeded || podoptions.Done(pod) || replaced(pod, pods) {
 			continue
 		}
 		out.Total++
@@ -54,6 +54,17 @@ func Pods(pods []*corev1.Pod, now time.Time, warning func(*corev1.Pod) string) a
 		}
 	}
 	return out
+}
+
+// replaced reports whether a pod was evicted, and its controller has made another since.
+func replaced(pod *corev1.Pod, all []*corev1.Pod) bool {
+	if pod.Status.Phase != corev1.PodFailed || pod.Status.Reason != "Evicted" {
+		return false
+	}
+	return slices.ContainsFunc(all, func(other *corev1.Pod) bool {
+		return other.Status.Phase != corev1.PodFailed && pod.CreationTimestamp.Before(&other.CreationTimestamp) &&
+			ownerOf(other) == ownerOf(pod)
+	})
 }
 
 // LastWarning is what the newest of these events says; empty: there is none.

@@ -26,10 +26,9 @@ func (f Facts) pressure() (all []admin.Problem) {
 			if short, ok := shortages[c.Type]; ok && c.Status == corev1.ConditionTrue {
 				all = append(all, admin.Problem{
 					ID: admin.PeerID(peer.Name, strings.ToLower(string(c.Type))),
-					What: fmt.Sprintf("peer %s is short of %s, or was minutes ago (%s): it evicts pods, and refuses new ones",
+					What: fmt.Sprintf("peer %s is short of %s (%s): new pods prefer other peers, and a pod is stopped if that helps",
 						peer.Name, short.of, c.Type),
-					Do: fmt.Sprintf("free %s on %s (see `%s`), or lower eviction-hard in its configuration",
-						short.of, peer.Name, short.shownBy),
+					Do: fmt.Sprintf("free %s on %s (see `%s`)", short.of, peer.Name, short.shownBy),
 				})
 			}
 		}

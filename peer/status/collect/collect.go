@@ -14,6 +14,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
@@ -90,6 +91,8 @@ type Parts struct {
 	Fenced     func() bool
 	FencedPod  func(namespace, name string) bool // nil: none is
 	NeedsLease func(*corev1.Pod) bool            // nil: no pod does
+	// UnreadyPod is what this peer knows of a pod of its own that is not Ready, whatever the API says. It may be nil.
+	UnreadyPod func(types.UID) (actual corev1.PodStatus, unready bool)
 	Unrouted   func() string
 	Unreached  func() []string // by the probes of the pod network; nil: none
 	Refusals   func() apiserver.Refusals

@@ -122,6 +122,11 @@ func (c *Collector) pods(ctx context.Context) admin.Pods {
 		c.cfg.Log.Error("pods are not readable", "err", err)
 	}
 	for i, pod := range pods {
+		if unready := c.cfg.Parts.UnreadyPod; unready != nil && podutil.IsPodReady(pod) {
+			if actual, is := unready(pod.UID); is {
+				pods[i] = &corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec, Status: actual}
+			}
+		}
 		if fenced := c.cfg.Parts.FencedPod; fenced != nil && podutil.IsPodReady(pod) && fenced(pod.Namespace, pod.Name) {
 			pods[i] = &corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}
 			pods[i].Status.Reason, pods[i].Status.Message = "Fenced", "this peer has no lease"
