@@ -214,7 +214,7 @@ func (r *Replicated) propose(ctx context.Context, to target, ops []op) (Result, 
 // none comes: nil when the leader has applied it.
 func (r *Replicated) handOver(ctx context.Context, to target, p proposal, answers chan<- error) error {
 	if to.peer == "" {
-		if err := r.room(); err != nil {
+		if err := r.roomFor(p.ops); err != nil {
 			return err
 		}
 		return r.batcher.submit(ctx, job{term: to.term, proposal: p, done: func(err error) { answers <- err }})

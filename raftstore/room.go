@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"path/filepath"
 	"runtime"
 	"syscall"
 	"time"
@@ -31,6 +32,23 @@ func (e *fullError) Is(target error) bool { return target == ErrDiskFull }
 
 // room is nil while there is space for more under the log.
 func (r *Replicated) room() error { return full(r.cfg.Name, r.cfg.Dir, r.cfg.Free(r.cfg.Dir)) }
+
+// A sole voter takes transactions of up to smallTxn bytes from the reserve, until lastReserve is left.
+const smallTxn, lastReserve = 32 << 10, reserve / 4
+
+// roomFor is nil if the leader has room for a transaction. A sole voter cannot leave the writing to another peer, and
+// its user has to be able to stop and delete what fills the disk.
+func (r *Replicated) roomFor(ops []op) error {
+	err := r.room()
+	if err == nil || proposalBytes(ops) > smallTxn {
+		return err
+	}
+	set := aside{path: filepath.Join(r.cfg.Dir, logFile)}
+	if voters, _ := r.servers(); len(voters) == 1 && (r.cfg.Free(r.cfg.Dir) >= lastReserve || set.left() >= lastReserve) {
+		return nil
+	}
+	return err
+}
 
 // free is how many bytes can be written under a directory.
 func free(dir string) uint64 {

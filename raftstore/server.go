@@ -128,7 +128,7 @@ func (s *server) txn(ctx context.Context, from net.Conn, d decoder, reply replyF
 		reply(replyRefused, 0, err.Error())
 		return
 	}
-	if err := s.r.room(); err != nil {
+	if err := s.r.roomFor(p.ops); err != nil {
 		reply(replyDiskFull, 0, err.Error())
 		return
 	}

@@ -40,7 +40,11 @@ func preflight(ctx context.Context, cfg config, engine runtime.Runtime) (all []c
 			return all, address
 		}
 	}
-	all = append(append(all, check.DataDir(cfg.DataDir)), ports(ctx, cfg, engine == nil)...)
+	dataDir := check.DataDir
+	if there, err := identity.Exists(cfg.DataDir); err == nil && there { // standing reports the error
+		dataDir = check.DataDirOfPeer
+	}
+	all = append(append(all, dataDir(cfg.DataDir)), ports(ctx, cfg, engine == nil)...)
 	if engine != nil {
 		all = append(all, check.Engine(ctx, engine, cfg.PodmanSocket, check.Versions{Check: podman.CheckVersion, Lacks: podman.Lacks})...)
 		fatal("configuration", cfg.usable())

@@ -127,7 +127,10 @@ func tryListen(p Port) error {
 const minFree = 64 << 20
 
 // DataDir tells whether dir, or the directory it would be made in, can be written and has room.
-func DataDir(dir string) Finding { return dataDir(dir, tryWriting) }
+func DataDir(dir string) Finding { return dataDir(dir, tryWriting, Fatal) }
+
+// DataDirOfPeer is [DataDir] for a peer that exists. Little room is only a warning then: its applications have to start.
+func DataDirOfPeer(dir string) Finding { return dataDir(dir, tryWriting, Warn) }
 
 // DataDirAtRest is [DataDir] by what the file system says of itself: it writes nothing.
 func DataDirAtRest(dir string) Finding {
@@ -136,7 +139,7 @@ func DataDirAtRest(dir string) Finding {
 			return syscall.EROFS
 		}
 		return nil
-	})
+	}, Fatal)
 }
 
 // Existing is dir, or the directory that it would be made in.
@@ -167,7 +170,8 @@ func tryWriting(dir string, _ *unix.Statfs_t) error {
 	}
 }
 
-func dataDir(dir string, writable func(dir string, st *unix.Statfs_t) error) Finding {
+// dataDir gives a lack of room the level full.
+func dataDir(dir string, writable func(dir string, st *unix.Statfs_t) error, full Level) Finding {
 	f := Finding{What: "data directory", Level: OK}
 	probe := Existing(dir)
 	var st unix.Statfs_t
@@ -180,13 +184,13 @@ func dataDir(dir string, writable func(dir string, st *unix.Statfs_t) error) Fin
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return Finding{f.What, Fatal, "the disk of " + dir + " does not answer", "see `dmesg`; repair or replace the disk, and reboot"}
 	case errors.Is(err, syscall.ENOSPC):
-		return Finding{f.What, Fatal, dir + " is on a full disk", "free some space, or choose another with --data-dir"}
+		return Finding{f.What, full, dir + " is on a full disk", "free some space, or choose another with --data-dir"}
 	case err != nil:
 		return Finding{f.What, Fatal, fmt.Sprintf("%s cannot be written: %v", dir, err), "make it writable for root, or choose another with --data-dir"}
 	}
 	free := st.Bavail * uint64(st.Bsize)
 	if free < minFree {
-		return Finding{f.What, Fatal, fmt.Sprintf("%s is on a full disk: %s are free, %s needed", dir,
+		return Finding{f.What, full, fmt.Sprintf("%s is on a full disk: %s are free, %s needed", dir,
 			units.BytesSize(float64(free)), units.BytesSize(minFree)), "free some space, or choose another with --data-dir"}
 	}
 	f.Found = fmt.Sprintf("%s, %s free", dir, units.BytesSize(float64(free)))
