@@ -231,7 +231,7 @@ func checkStatistics(t *testing.T, api kubernetes.Interface, run func(argv ...st
 func atLeast(n *uint64, least uint64) bool { return n != nil && *n >= least }
 
 // watchPressure begins to watch the Node; what it returns waits until memory was short, and
-// the Node said so and kept further pods away.
+// the Node said so and became the last choice for pods.
 func watchPressure(t *testing.T, api kubernetes.Interface) (wait func()) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -253,7 +253,7 @@ func watchPressure(t *testing.T, api kubernetes.Interface) (wait func()) {
 				return c.Type == corev1.NodeMemoryPressure && c.Status == corev1.ConditionTrue && c.Reason == "KubeletHasInsufficientMemory"
 			})
 			tainted = tainted || slices.ContainsFunc(node.Spec.Taints, func(taint corev1.Taint) bool {
-				return taint.Key == corev1.TaintNodeMemoryPressure && taint.Effect == corev1.TaintEffectNoSchedule
+				return taint.Key == corev1.TaintNodeMemoryPressure && taint.Effect == corev1.TaintEffectPreferNoSchedule
 			})
 			if said && tainted {
 				return

@@ -80,13 +80,13 @@ func TestResources(t *testing.T) {
 			t.Fatal(err)
 		}
 		text, _, _ := strings.Cut(string(data), "eviction-hard:")
-		text += "eviction-hard: {nodefs.available: 1%, imagefs.available: 1%" + hard + "}\neviction-pressure-transition-period: 10s\nsystem-reserved: {cpu: 200m, memory: 200Mi}\n" +
+		text += "eviction-hard: {" + hard + "}\nsystem-reserved: {cpu: 200m, memory: 200Mi}\n" +
 			"devices: {example.com/tun: [/dev/net/tun, /dev/nosuch]}\nextended-resources: {example.com/licence: 2}\n"
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	configure("")
+	configure("memory.available: 100Mi")
 	form, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	if err := l.Form(form, nil, func(string) {}, true); err != nil {
@@ -176,7 +176,7 @@ func TestResources(t *testing.T) {
 		t.Fatal(err)
 	}
 	kept := available(t) - 2<<30
-	configure(fmt.Sprintf(", memory.available: %d", kept))
+	configure(fmt.Sprintf("memory.available: %d", kept))
 	if err := l.Start(t.Context(), "h1"); err != nil {
 		t.Fatal(err)
 	}

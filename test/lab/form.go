@@ -38,8 +38,8 @@ func (l *Lab) config(h Host) string {
 	if h.IP == h.IPv6 {
 		network = "pod-cidr: fd42::/56\nservice-cidr: fd43::/112\n"
 	}
-	// The hosts share the machine's disk: how full that is says nothing about them.
-	return fmt.Sprintf("name: %s\ndata-dir: %s/rookery\npodman-socket: %s/podman.sock\nadvertise-address: %s\n%sruntime-handlers: {wrapped: %s/wrapped.sock}\neviction-hard: {nodefs.available: 1%%, imagefs.available: 1%%}\n", h.Name, d, d, h.IP, network, d)
+	return fmt.Sprintf("name: %s\ndata-dir: %s/rookery\npodman-socket: %s/podman.sock\nadvertise-address: %s\n%s"+
+		"runtime-handlers: {wrapped: %s/wrapped.sock}\n", h.Name, d, d, h.IP, network, d)
 }
 
 // Form makes the peers of a lab that was started Blank one cluster, with

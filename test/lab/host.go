@@ -139,13 +139,9 @@ func (h *hostInit) setUp() error {
 		}
 	}
 	resolv := filepath.Join(h.dir, "resolv.conf")
-	profile := fmt.Sprintf("seccomp_profile = %q", filepath.Join(h.dir, "seccomp.json"))
-	if h.lab.StockSeccomp {
-		profile = ""
-	}
 	files := map[string]string{
 		resolv:                                   resolvConf(h.host),
-		filepath.Join(h.dir, "containers.conf"):  fmt.Sprintf(containersConf, h.dir, profile),
+		filepath.Join(h.dir, "containers.conf"):  fmt.Sprintf(containersConf, h.dir, h.lab.seccompSetting(h.dir)),
 		filepath.Join(h.dir, "wrapped"):          fmt.Sprintf(wrapped, h.dir, h.lab.OCIRuntime()),
 		filepath.Join(h.dir, "registries.conf"):  registriesConf,
 		filepath.Join(h.dir, "seccomp.json"):     seccomp,
@@ -175,6 +171,14 @@ func (h *hostInit) setUp() error {
 		}
 	}
 	return sparePackageQueries()
+}
+
+// seccompSetting is the line of containers.conf for the profile in a host's directory, if the lab uses that.
+func (l *Lab) seccompSetting(dir string) string {
+	if l.StockSeccomp {
+		return ""
+	}
+	return fmt.Sprintf("seccomp_profile = %q", filepath.Join(dir, "seccomp.json"))
 }
 
 // sparePackageQueries has dpkg do nothing. Podman asks for the packages of its programs whenever somebody asks what it

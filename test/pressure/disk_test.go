@@ -13,14 +13,17 @@ import (
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
-// noEviction lets pods stay on a full disk. Their eviction is what TestDiskPressure is about.
-const noEviction = "--eviction-hard=nodefs.available=0%,nodefs.inodesFree=0%,imagefs.available=0%"
-
 // onSmallDisk moves a directory of the host onto a file system of that size, while the
 // daemon does not run, and back at the end of the test.
 func onSmallDisk(t *testing.T, dir, size string) {
 	t.Helper()
-	move(t, fmt.Sprintf("mkdir -p %[1]s; rm -rf %[1]s.disk; cp -a %[1]s %[1]s.disk; mount -t tmpfs -o size=%[2]s tmpfs %[1]s; cp -a %[1]s.disk/. %[1]s/", dir, size))
+	onDisk(t, dir, fmt.Sprintf("mount -t tmpfs -o size=%s tmpfs %s", size, dir))
+}
+
+// onDisk is as onSmallDisk, with a script that mounts the file system.
+func onDisk(t *testing.T, dir, mount string) {
+	t.Helper()
+	move(t, fmt.Sprintf("mkdir -p %[1]s; rm -rf %[1]s.disk; cp -a %[1]s %[1]s.disk; %[2]s; cp -a %[1]s.disk/. %[1]s/", dir, mount))
 	t.Cleanup(func() {
 		move(t, fmt.Sprintf("rm -rf %[1]s.disk %[1]s/filler; cp -a %[1]s %[1]s.disk; umount -l %[1]s; rm -rf %[1]s; mv %[1]s.disk %[1]s", dir))
 	})
@@ -48,12 +51,11 @@ func fill(t *testing.T, dir string) {
 	}
 }
 
-// With a full disk under the cluster's state nothing can be changed and everybody is
+// With a full disk under the cluster's state nothing large can be written and everybody is
 // told why; what runs runs on, and with space all is as before.
 func TestFullDiskUnderTheState(t *testing.T) {
 	dir := shared.HostDir(labtest.PeerHost) + "/rookery"
 	onSmallDisk(t, dir, "256m")
-	withFlags(t, noEviction)
 	shared.Create(t, fmt.Sprintf(labtest.Plain, "full"))
 	shared.WaitReady(t, patience, "full")
 	ids := shared.Identities(t, "full")
@@ -101,7 +103,6 @@ func TestFullDiskUnderThePods(t *testing.T) {
 	labtest.Soak(t) // with -short: the full disks under the state and the volumes
 	dir := shared.HostDir(labtest.PeerHost) + "/rookery/pods"
 	onSmallDisk(t, dir, "1m")
-	withFlags(t, noEviction)
 	shared.Create(t, fmt.Sprintf(labtest.Plain, "roomy"))
 	shared.WaitReady(t, patience, "roomy")
 	ids := shared.Identities(t, "roomy")

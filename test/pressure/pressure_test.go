@@ -98,7 +98,7 @@ func TestDiskPressure(t *testing.T) {
 	labtest.Soak(t) // with -short: TestResources, and node/eviction
 	told := t.TempDir()
 	onSmallDisk(t, shared.HostDir(labtest.PeerHost)+"/rookery/pods", "100m")
-	withFlags(t, "--eviction-hard=nodefs.available=20Mi,nodefs.inodesFree=0%,imagefs.available=1%", "--eviction-soft=nodefs.available=60Mi",
+	withFlags(t, "--eviction-hard=nodefs.available=20Mi,nodefs.inodesFree=0%", "--eviction-soft=nodefs.available=60Mi",
 		"--eviction-soft-grace-period=nodefs.available=15s", "--eviction-max-pod-grace-period=10s", "--eviction-pressure-transition-period=5s")
 	shared.Create(t, fmt.Sprintf(labtest.Plain, "modest"))
 	shared.WaitReady(t, patience, "modest")
@@ -151,13 +151,14 @@ apiVersion: v1
 kind: Pod
 metadata: {name: forker}
 spec:
+  restartPolicy: Never
   terminationGracePeriodSeconds: 1
   containers:
   - {name: web, image: "localhost/busybox:1", command: [sh, -c, &forks "i=0; while [ $i -lt 1500 ]; do sleep 100000 & i=$((i+1)); done; wait"]}
   - {name: more, image: "localhost/busybox:1", command: [sh, -c, *forks]}
 `
 
-// A pod that takes the machine's process ids goes, and nobody else.
+// A pod that takes the machine's process ids and would not start again is evicted, and nobody else.
 func TestPIDPressure(t *testing.T) {
 	labtest.Soak(t) // TestDiskPressure evicts on a real peer, and node's TestSoftThreshold for process ids
 	shared.Create(t, fmt.Sprintf(labtest.Plain, "modest"))
@@ -171,7 +172,7 @@ func TestPIDPressure(t *testing.T) {
 		return err
 	})
 	// With half of them it would be enough: what else runs on this machine comes and goes, other labs too.
-	withFlags(t, fmt.Sprintf("--eviction-hard=pid.available=%d,nodefs.available=1%%,imagefs.available=1%%", pidsLeft(t)+1500), "--eviction-pressure-transition-period=15s")
+	withFlags(t, fmt.Sprintf("--eviction-hard=pid.available=%d", pidsLeft(t)+1500))
 	waitCondition(t, v1.NodePIDPressure, v1.TaintNodePIDPressure, v1.ConditionTrue)
 	if out := shared.Must(t, "rookery", "status"); !strings.Contains(out, "peer h1 is short of process ids") {
 		t.Errorf("status does not tell of it: %s", out)

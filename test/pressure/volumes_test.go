@@ -36,7 +36,6 @@ func TestFullDiskUnderTheVolumes(t *testing.T) {
 			"touch %[1]s/.rookery-no-mount", dir))
 	})
 	move(t, fmt.Sprintf("mkdir -p %[1]s; truncate -s 1500M %[1]s.img; mkfs.ext4 -q -m 0 -b 4096 %[1]s.img; mount -o loop %[1]s.img %[1]s", dir))
-	withFlags(t, "--eviction-hard=nodefs.available=0%,nodefs.inodesFree=0%,imagefs.available=0%")
 	shared.Must(t, "fallocate", "-l", "1200M", dir+"/filler")
 	shared.Create(t, fmt.Sprintf(claimed, "small"))
 	eventually(t, time.Minute, func() error {

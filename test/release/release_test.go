@@ -148,10 +148,13 @@ func TestUpdateFromFirstRelease(t *testing.T) {
 // blank is a lab in which nothing runs yet.
 func blank(t *testing.T, name string) *labtest.Cluster {
 	t.Helper()
-	l := labtest.Start(t, name, lab.Options{Peers: 3, Blank: true})
+	l := labtest.Start(t, name, lab.Options{Peers: 3, Blank: true, Env: []string{earlierThresholds}})
 	labtest.NeedsControllers(t, l, "memory", "cpu") // earlier versions start no pod without
 	return &labtest.Cluster{Lab: l}
 }
+
+// earlierThresholds is for earlier versions, whose defaults evict all pods when the machine's disk is 85 % full.
+const earlierThresholds = "ROOKERY_EVICTION_HARD=nodefs.available=1%,imagefs.available=1%"
 
 // settle gives the cluster what a site has, and waits until all of it runs.
 func settle(t *testing.T, c *labtest.Cluster) {

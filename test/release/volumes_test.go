@@ -133,7 +133,8 @@ func keptOpens(t *testing.T, a *account, diverged ledger.Loss) {
 // earlierCluster is one of three peers with that program, and these lines in their configuration.
 func earlierCluster(t *testing.T, program string, settings ...string) *labtest.Cluster {
 	t.Helper()
-	c := &labtest.Cluster{Lab: labtest.Start(t, "earlier", lab.Options{Peers: 3, Blank: true, VolumeDisks: true})}
+	options := lab.Options{Peers: 3, Blank: true, VolumeDisks: true, Env: []string{earlierThresholds}}
+	c := &labtest.Cluster{Lab: labtest.Start(t, "earlier", options)}
 	labtest.NeedsControllers(t, c.Lab, "memory", "cpu") // earlier versions start no pod without
 	for _, h := range c.Peers() {
 		// The lab gives these settings to today's program only, since the first release refuses them.

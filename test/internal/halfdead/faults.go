@@ -13,9 +13,9 @@ import (
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
-// Options are those of a lab in which every fault can be injected. A cured peer is not under pressure for minutes more.
+// Options are those of a lab in which every fault can be injected.
 func Options() lab.Options {
-	return lab.Options{Peers: 3, Fragile: true, Env: []string{"ROOKERY_EVICTION_PRESSURE_TRANSITION_PERIOD=5s"}}
+	return lab.Options{Peers: 3, Fragile: true}
 }
 
 // Target is where a fault strikes.
