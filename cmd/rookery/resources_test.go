@@ -24,10 +24,10 @@ devices:
 extended-resources: {example.com/licence: 3}
 `
 	for _, tt := range []struct{ name, file, args, want string }{
-		{"nothing", "", "", "reserved [] devices map[] extended map[] after 5m0s"},
+		{"nothing", "", "", "reserved [] devices map[] extended map[] after 15s"},
 		{"all", full, "", "reserved [cpu=100m ephemeral-storage=2Gi memory=1Gi] devices map[example.com/gpu:[/dev/dri] example.com/serial:[/dev/ttyUSB0 /dev/serial/by-path/pci-0000:00:14.0]] extended map[example.com/licence:3] after 1m0s"},
 		{"flags", "", "--system-reserved=cpu=1 --devices=example.com/a=/dev/ttyS0,example.com/a=/dev/ttyS1 --devices=example.com/b=/dev/null",
-			"reserved [cpu=1 memory=100Mi] devices map[example.com/a:[/dev/ttyS0 /dev/ttyS1] example.com/b:[/dev/null]] extended map[] after 5m0s"},
+			"reserved [cpu=1 memory=100Mi] devices map[example.com/a:[/dev/ttyS0 /dev/ttyS1] example.com/b:[/dev/null]] extended map[] after 15s"},
 		{"reserved what", "system-reserved: {pids: 5}", "", "error: --system-reserved pids: use cpu, memory or ephemeral-storage"},
 		{"reserved how much", "system-reserved: {cpu: much}", "", `error: --system-reserved cpu: "much" is not a quantity such as 100m or 100Mi`},
 		{"signal", "eviction-hard: {memory: 1Gi}", "", `error: --eviction-hard: "memory" is not a signal; there are`},
