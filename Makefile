@@ -26,7 +26,7 @@ RACE       := ./node/... ./raftstore/... ./alert ./apiserver/internal/direct ./c
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
-SHORT_LABS := compose faults e2e volumes delivery engine pools halfdead restore manual witness restarts baddays hidden families pressure problems release
+SHORT_LABS := compose faults e2e volumes delivery engine pools blackout halfdead restore manual witness restarts baddays hidden families pressure problems release
 SOAK_LABS  := gateway operators devices nas packages
 LABS        = $(addprefix ./test/,$(filter-out $(APART),$(SHORT_LABS)) $(if $(SHORT),,$(SOAK_LABS)))
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.

@@ -46,6 +46,10 @@ type Member struct {
 	Restarting bool
 	// Off says that it is switched off on purpose, so its copies of volumes are not waited for.
 	Off bool
+	// Awaited is for how much longer its volumes wait for it after an outage of the site; 0: they do not.
+	// Stale says that the status of its pods may be from before that outage.
+	Awaited time.Duration
+	Stale   bool
 }
 
 // Members is who belongs to the cluster and who of them lives.

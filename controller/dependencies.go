@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
+	"github.com/rundigitalplatform/rookery/workloads"
 )
 
 const (
@@ -43,6 +44,7 @@ type standing uint8
 
 const (
 	pending standing = iota
+	missing          // it has no pod but on lost peers, or on none that fits
 	reached
 	faulted   // it will not get there by itself
 	dismissed // it is stopped or removed. As after a reboot under Docker, nobody waits for it
@@ -56,30 +58,49 @@ type decision struct {
 }
 
 // decide looks at what the containers of a gated pod depend on in other workloads.
-func (s dependencies) decide(pod *corev1.Pod) (out decision) {
+func (s dependencies) decide(pod *corev1.Pod) decision {
+	waited := s.now.Sub(pod.CreationTimestamp.Time).Abs()
+	return s.decideWith(pod, patience{resumes: takesOver(pod), waited: waited})
+}
+
+// decideWith is decide for a given patience. A pod that has run before is not kept down by a dependency that has failed
+// since, or does not come back.
+func (s dependencies) decideWith(pod *corev1.Pod, p patience) (out decision) {
 	options, err := podoptions.Of(pod.Annotations)
 	if err != nil {
 		return decision{without: []string{err.Error()}} // the pod's peer refuses it, and says so in its status
 	}
-	// One that has run before is not kept down by a dependency that has failed since, or does not come back.
-	resumes := takesOver(pod)
+	var all []podoptions.Dependency
 	for _, c := range pod.Spec.Containers {
-		for _, d := range options.Container(c.Name).DependsOn {
-			if d.Kind == "" {
-				continue
-			}
-			switch is, why := s.standingOf(d, pod); {
-			case is == dismissed, is == faulted && (d.Optional || resumes):
-				out.without = append(out.without, fmt.Sprintf("%s %s: %s", d.Kind, d.Name, why))
-			case is != reached && resumes && s.now.Sub(pod.CreationTimestamp.Time).Abs() > resumeWait:
-				out.without = append(out.without, fmt.Sprintf("%s %s: it is not back after %v", d.Kind, d.Name, resumeWait))
-			case is != reached && why != "":
-				return decision{waits: d.Waiting() + ": " + why}
-			case is != reached:
-				return decision{waits: d.Waiting()}
-			}
-			if job := named(s.jobs, d.Name); d.Kind == "Job" && job != nil {
-				out.jobs = append(out.jobs, job)
+		all = append(all, options.Container(c.Name).DependsOn...)
+	}
+	ownKind, ownName := workloads.Of(pod)
+	for i := 0; i < len(all); i++ {
+		d := all[i]
+		if d.Kind == "" {
+			continue
+		}
+		is, why := s.standingOf(d, pod, p.resumes)
+		annotations, ended := s.ended(d)
+		switch {
+		case is == dismissed, is == faulted && (d.Optional || p.resumes && (ended || !p.booted)):
+			out.without = append(out.without, fmt.Sprintf("%s %s: %s", d.Kind, d.Name, why))
+		case is != reached && p.resumes && p.waited > p.limit(is):
+			out.without = append(out.without, fmt.Sprintf("%s %s: it is not back after %v", d.Kind, d.Name, p.limit(is)))
+		case is != reached && why != "":
+			return decision{waits: d.Waiting() + ": " + why}
+		case is != reached:
+			return decision{waits: d.Waiting()}
+		}
+		if job := named(s.jobs, d.Name); d.Kind == "Job" && job != nil {
+			out.jobs = append(out.jobs, job)
+		}
+		if !p.resumes {
+			continue
+		}
+		for _, next := range behind(d, annotations) {
+			if !slices.Contains(all, next) && (next.Kind != ownKind || next.Name != ownName) {
+				all = append(all, next)
 			}
 		}
 	}
@@ -91,7 +112,7 @@ func takesOver(pod *corev1.Pod) bool {
 }
 
 // standingOf says how far a dependency of a pod is, and why it is not further if there is more to say.
-func (s dependencies) standingOf(d podoptions.Dependency, of *corev1.Pod) (standing, string) {
+func (s dependencies) standingOf(d podoptions.Dependency, of *corev1.Pod, resumes bool) (standing, string) {
 	const stopped = "it is stopped"
 	deployment, daemonSet, job := named(s.deployments, d.Name), named(s.daemonSets, d.Name), named(s.jobs, d.Name)
 	switch {
@@ -100,12 +121,12 @@ func (s dependencies) standingOf(d podoptions.Dependency, of *corev1.Pod) (stand
 			return dismissed, stopped
 		}
 		current, stalled := s.currentOf(deployment)
-		return s.ofPods(d, stalled || takesOver(of), current)
+		return s.ofPods(d, stalled || resumes, current)
 	case d.Kind == "DaemonSet" && daemonSet != nil:
 		if daemonSet.Status.ObservedGeneration == daemonSet.Generation && daemonSet.Status.DesiredNumberScheduled == 0 {
 			return dismissed, "it runs on no machine"
 		}
-		return s.ofPods(d, takesOver(of), func(pod *corev1.Pod) bool {
+		return s.ofPods(d, resumes, func(pod *corev1.Pod) bool {
 			const generation = "pod-template-generation"
 			return metav1.IsControlledBy(pod, daemonSet) &&
 				pod.Labels[generation] == daemonSet.Annotations[appsv1.DeprecatedTemplateGeneration]
@@ -193,12 +214,14 @@ func (s dependencies) ofJob(d podoptions.Dependency, job *batchv1.Job) (standing
 // ofPods has a dependency reached when all its current pods have, as in Docker Compose; with oneWillDo, when any has.
 // Pods that are lost or fit on no peer do not count against it: the status of one on a dead peer is out of date.
 func (s dependencies) ofPods(d podoptions.Dependency, oneWillDo bool, current func(*corev1.Pod) bool) (standing, string) {
-	count, absent, why := map[standing]int{}, false, ""
+	count, why := map[standing]int{}, ""
 	for _, pod := range s.pods {
 		switch node := pod.Spec.NodeName; {
 		case !current(pod) || pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodFailed:
+		case s.members[node].Stale && (oneWillDo || s.members[node].Liveness == Alive):
+			count[pending]++
 		case node != "" && s.members[node].Liveness != Alive || disrupted(pod) || unschedulable(pod):
-			absent = true
+			count[missing]++
 		default:
 			is, reason := ofContainer(d, pod)
 			count[is]++
@@ -208,8 +231,10 @@ func (s dependencies) ofPods(d podoptions.Dependency, oneWillDo bool, current fu
 	switch {
 	case count[reached] > 0 && (oneWillDo || count[pending]+count[faulted] == 0):
 		return reached, ""
-	case count[faulted] > 0 && count[pending] == 0 && !absent:
+	case count[faulted] > 0 && count[pending]+count[missing] == 0:
 		return faulted, why
+	case count[missing] > 0 && count[pending] == 0:
+		return missing, ""
 	}
 	return pending, ""
 }
@@ -229,6 +254,8 @@ func ofContainer(d podoptions.Dependency, pod *corev1.Pod) (standing, string) {
 	}
 	status, state := pod.Status.ContainerStatuses[i], podoptions.StateOf(pod, d.Container)
 	switch {
+	case status.State.Waiting != nil && status.State.Waiting.Reason == "ContainerCreating":
+		return pending, "" // its last end was with its machine, and it waits for dependencies of its own
 	case d.Condition == podoptions.WhenStarted && (ptr.Deref(status.Started, false) || state.Final || state.Status == "restarting"),
 		d.Condition == podoptions.WhenHealthy && status.Ready,
 		d.Condition == podoptions.WhenCompleted && state.Final && state.ExitCode == 0:

@@ -38,6 +38,8 @@ type gatekeeper struct {
 	writer kubernetes.Interface
 	events record.EventRecorder
 	timer  *time.Timer // wakes when a wait is to be told, or may be over
+	// outages has, by gated pod, when it last waited with a peer that was awaited after an outage.
+	outages map[types.UID]time.Time
 }
 
 func runGates(ctx context.Context, e *env) error {
@@ -74,6 +76,8 @@ func (g *gatekeeper) reconcile(ctx context.Context) error {
 		return fmt.Errorf("list pods: %w", err)
 	}
 	byNamespace := map[string]dependencies{}
+	before := g.outages
+	g.outages = map[types.UID]time.Time{}
 	var errs []error
 	for _, pod := range pods {
 		if !isGated(pod) {
@@ -89,11 +93,24 @@ func (g *gatekeeper) reconcile(ctx context.Context) error {
 			}
 			byNamespace[pod.Namespace] = s
 		}
-		if err := g.carryOut(ctx, pod, s.decide(pod)); err != nil && !stale(err) {
+		if err := g.carryOut(ctx, pod, g.decide(s, pod, before[pod.UID])); err != nil && !stale(err) {
 			errs = append(errs, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// decide gives a pod that takes over after an outage the patience of a reboot. awaited is its entry of outages.
+func (g *gatekeeper) decide(s dependencies, pod *corev1.Pod, awaited time.Time) decision {
+	if s.awaitsPeer() {
+		awaited = s.now
+	}
+	if awaited.IsZero() || !takesOver(pod) {
+		return s.decide(pod)
+	}
+	g.outages[pod.UID] = awaited
+	g.timer.Reset(quietWait)
+	return s.decideWith(pod, patience{resumes: true, waited: s.now.Sub(awaited), booted: true})
 }
 
 // snapshot is taken after the gated pods were listed. So it has what was written to a Deployment before theirs.

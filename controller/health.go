@@ -133,7 +133,8 @@ func (h *health) carryOut(ctx context.Context, node *corev1.Node, v verdict) err
 	} else if v.mute {
 		unready = nil
 	}
-	leaving := slices.DeleteFunc(pods, stays)
+	peer := h.cfg.Members.Snapshot()[node.Name]
+	leaving := slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return stays(pod) || t.awaitsVolume(pod, peer) })
 	return errors.Join(err,
 		eachPod(ctx, unready, func(pod *corev1.Pod) error { return h.silence(ctx, pod, v.unfit) }),
 		eachPod(ctx, leaving, func(pod *corev1.Pod) error { return h.evict(ctx, node, pod) }))

@@ -97,7 +97,7 @@ func (c *Copier) view() *lifecycle.View {
 	v := &lifecycle.View{
 		Self: c.cfg.Peer, Now: c.now(), Records: s.records.sorted, Synced: s.records.synced, Peers: s.peers, Stopping: s.stopping,
 		Local: s.local, Broken: s.broken != nil, Every: s.every, Short: s.short, Memory: s.memory, Reports: map[string]lifecycle.Report{},
-		Crowded: s.crowded, Squeezed: s.squeeze.bases,
+		Crowded: s.crowded, Squeezed: s.squeeze.bases, Unplugged: s.unplugged,
 	}
 	for peer, r := range s.reports {
 		if v.Now-r.at < reportTime {

@@ -80,6 +80,8 @@ type Config struct {
 	Once Once
 	// Paused tells whether Once has paused a pod, now or after a time. It must not block. nil: never.
 	Paused func(pod *v1.Pod, since time.Time) bool
+	// StartOrder has a pod that starts again wait for the other pods that it depends on; nil: it does not wait.
+	StartOrder StartOrder
 	// Unfit is why this peer counts as dead, so that its Node is not ready; "" or nil: it does not. It must
 	// not block, and [Agent.FitnessChanged] is to be called when the answer changes.
 	Unfit func() string

@@ -119,7 +119,13 @@ spec:
 		if !strings.Contains(w.notes(), "end seed 0\nstart app") {
 			t.Error(w.notes())
 		}
+		code.Store(1)
 		w.reboot()
+		w.sleep(2 * time.Second)
+		if waits := podoptions.Waits(w.pod("app")); waits != "waits for container vpn to be healthy" {
+			t.Errorf("behind a completed container, it %q", waits)
+		}
+		code.Store(0)
 		w.sleep(5 * time.Second)
 		w.expect("app", "Running ready=True app:running*1 seed:Completed(0) vpn:running*1")
 	})

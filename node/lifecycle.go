@@ -132,8 +132,8 @@ func (w *worker) reportLifecycle(name string, k *status.Container, now time.Time
 		k.State, k.StateMessage = health.State, health.Output
 		k.Ready = k.Ready && (k.State == "" || k.State == podoptions.Healthy)
 	case len(m.Options.DependsOn) > 0 && k.Waiting == nil && w.ending.halt.Since.IsZero():
-		if d := plan.Awaited(w.input(now), name); d != nil {
-			k.Waiting = &v1.ContainerStateWaiting{Reason: "ContainerCreating", Message: d.Waiting()}
+		if waits := plan.Waits(w.input(now), name); waits != "" {
+			k.Waiting = &v1.ContainerStateWaiting{Reason: "ContainerCreating", Message: waits}
 		}
 	}
 }

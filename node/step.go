@@ -53,6 +53,8 @@ func (w *worker) step() {
 	in := w.input(now)
 	plan.Observe(in, w.terminated)
 	w.resumeAfterOutage()
+	w.holdStart()
+	in.Held = w.heldFor()
 	var result plan.Result
 	switch {
 	case w.admission.waits && w.ending.halt.Since.IsZero():
@@ -123,7 +125,7 @@ func (w *worker) input(now time.Time) plan.Input {
 	in := plan.Input{
 		Pod: w.pod, Now: now, Halt: w.ending.halt, Sandbox: w.view.sandbox,
 		VolumesReady: w.files.ready, Attached: w.setup.attached, NotBefore: w.setup.retryAt,
-		Memory: w.memory, Health: w.health(), Busy: map[string]plan.Task{},
+		Memory: w.memory, Health: w.health(), Busy: map[string]plan.Task{}, Held: w.heldFor(),
 	}
 	in.NoRoom, in.Fenced = w.admission.room.reason != "", w.leaseLost()
 	in.TornDown = w.ending.torn == 2 || w.ending.torn == 1 && !w.ending.halt.Remove && !w.ending.halt.Discard

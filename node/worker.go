@@ -38,6 +38,7 @@ type worker struct {
 	activity  activity
 	ending    ending
 	reports   reports
+	hold      *startHold // nil: its sandbox has not had to wait
 
 	busy       map[string]*task        // by container; "" is the pod as a whole
 	memory     map[string]*plan.Memory // by container

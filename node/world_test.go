@@ -32,6 +32,7 @@ import (
 
 // world is a peer with an API and an engine in memory, in a bubble of fake time.
 type world struct {
+	order   StartOrder
 	t       *testing.T
 	client  *fake.Clientset
 	machine *memory.Machine
@@ -233,7 +234,7 @@ func (w *world) start() {
 	factory := informers.NewSharedInformerFactory(w.client, 0)
 	agent, err := New(Config{
 		Name: "p1", Dir: w.dir, PluginDir: w.plugins, Client: w.client, Informers: factory,
-		Runtime: w.engine(), Storage: w.storage, Once: w.once, Network: w.network, Sources: w.sources,
+		Runtime: w.engine(), Storage: w.storage, Once: w.once, Network: w.network, Sources: w.sources, StartOrder: w.order,
 		NodeAddresses: w.addresses, PodCIDRs: w.podCIDRs,
 		ClusterDNS: netip.MustParseAddr("10.43.0.10"), Version: "v1.37.2+rookery",
 		Resources: w.resources(),

@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/ingress/lanca"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
+	"github.com/rundigitalplatform/rookery/peer/internal/blackout"
 	"github.com/rundigitalplatform/rookery/peer/internal/siteaddress"
 	"github.com/rundigitalplatform/rookery/peer/internal/switchoff"
 	"github.com/rundigitalplatform/rookery/peer/remote"
@@ -39,6 +40,7 @@ type ground struct {
 	live      *liveness.Tracker
 	addresses *addresses.Book
 	remote    *remote.Peers
+	blackout  *blackout.Tracker
 	roster    *roster.Roster
 	site      *siteaddress.Keeper
 }
@@ -125,10 +127,12 @@ func (p *Peer) composeGossip() (err error) {
 	}})
 	p.addresses = addresses.New(local, p.members, p.log)
 	p.remote = &remote.Peers{Port: p.port, Records: p.registry, Resolve: p.members.Resolve}
+	p.blackout = newBlackout(p)
 	p.roster = roster.New(roster.Config{
 		Self: id.Name(), Version: cfg.Version, Started: p.started, Settings: settings,
 		Records: p.registry, Gossip: p.members, Raft: p.store, Port: p.port,
 		Meeting: p.keepers.Meeting, Alive: p.live.Alive, Restarting: p.live.Restarting, Addresses: p.addresses.Of, Log: p.log,
+		Awaited: p.blackout.Awaited,
 	})
 	p.site = newSiteAddress(p)
 	return nil

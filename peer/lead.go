@@ -36,6 +36,7 @@ func (p *Peer) lead(ctx context.Context) error {
 
 	// These need only the ground floor, so they run while this peer still starts.
 	work.Go(func() { p.leases.Inquire(ctx, grants, began) }) // when earlier leaders may last have granted a lease
+	keep("awaited peers", p.blackout.Lead)
 	keep("restarts", lease.Restarts{Store: p.store}.Expire)
 	keep("voters", p.runVoters)
 	keep("keys of Secrets", p.secretsKeys.Lead)

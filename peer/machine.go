@@ -241,6 +241,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		PluginDir:     filepath.Join(cfg.DataDir, "kubelet"),
 		Workloads:     p.volumes.Client.AppsV1(),
 		Devices:       p.volumes.Client.ResourceV1(),
+		StartOrder:    startOrder(p),
 
 		WithholdShares: p.rehearsal != nil,
 	})

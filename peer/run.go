@@ -72,6 +72,11 @@ func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 		return nil
 	}
 
+	if err := p.blackout.Start(); err != nil {
+		return err
+	}
+	g.start("quorum", func(ctx context.Context) error { return watchQuorum(ctx, p) })
+
 	// These need only the store, and this peer's record may have to wait for them.
 	gossiped, cancel := p.members.Subscribe()
 	defer cancel()
@@ -147,6 +152,7 @@ func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 		return nil
 	}
 	p.serving.Store(true)
+	g.start("return after an outage", func(ctx context.Context) error { return reportReturn(ctx, p) })
 	p.live.Wake() // it may hold the site's address now
 	g.start("operations", func(ctx context.Context) error { return p.operations.follow(ctx, p.id.Name()) })
 

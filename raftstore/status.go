@@ -20,7 +20,9 @@ type Status struct {
 	Missing                       []string // voters that Config.Alive says are not reachable, sorted
 	// Superseded: the cluster was recovered without this peer, which does not have the state from there yet.
 	Superseded bool
-	Repair     *Repair // nil: the files were whole at the start
+	// Recovered: this is the first term since [Recover].
+	Recovered bool
+	Repair    *Repair // nil: the files were whole at the start
 }
 
 // Repair is damage that a store has found at its start, and got over.
@@ -48,6 +50,7 @@ func (r *Replicated) Status() Status {
 	s.Role = roleOf(rf.State())
 	s.Term, s.LastIndex, s.Committed = rf.CurrentTerm(), rf.LastIndex(), rf.CommitIndex()
 	s.Superseded, s.Repair = superseded(s.LastIndex, s.Term), r.repair.Load()
+	s.Recovered = epochOf(s.Term) > 0 && s.Term <= epochOf(s.Term).firstTerm()+1
 	s.Voters, s.Nonvoters = r.servers()
 	s.Missing = r.missing(s.Voters)
 	return s

@@ -12,14 +12,35 @@ func Awaited(in Input, name string) *podoptions.Dependency {
 	if len(m.Options.DependsOn) == 0 || m.Fate == Stays || Newest(in.Sandbox, name) != nil {
 		return nil
 	}
-	for i, d := range m.Options.DependsOn {
-		if d.Kind != "" || in.Memory[d.Container] == nil {
+	return unmet(in, m.Options.DependsOn, m.Attempt >= 0 || m.Resuming)
+}
+
+// Waits says for which dependency a container waits, in its own pod or in another; empty: for none.
+func Waits(in Input, name string) string {
+	if m := in.Memory[name]; in.Held != "" && len(m.Options.DependsOn) > 0 && m.Fate != Stays {
+		return in.Held
+	}
+	if d := Awaited(in, name); d != nil {
+		return d.Waiting()
+	}
+	return ""
+}
+
+// unmet is the first of some dependencies that has to be waited for, or nil. A container that ran before is not kept
+// down by one that will not come back. In place of one that has ended for good, it waits for what that depends on.
+func unmet(in Input, all []podoptions.Dependency, ranBefore bool) *podoptions.Dependency {
+	for i, d := range all {
+		m := in.Memory[d.Container]
+		if d.Kind != "" || m == nil {
 			continue
 		}
-		reached, failed := progress(in, d)
-		// One that has run before is not kept down by a dependency that will not come back.
-		if !reached && !(failed && (d.Optional || m.Attempt >= 0 || m.Resuming)) {
-			return &m.Options.DependsOn[i]
+		if reached, failed := progress(in, d); !reached && !(failed && (d.Optional || ranBefore)) {
+			return &all[i]
+		}
+		if ranBefore && m.Fate == Stays {
+			if behind := unmet(in, m.Options.DependsOn, true); behind != nil { // valid options have no cycle
+				return behind
+			}
 		}
 	}
 	return nil

@@ -83,6 +83,7 @@ type Input struct {
 	TornDown     bool      // the last Teardown that Halt asked for has succeeded
 	NoRoom       bool      // what the pod asks for does not fit this peer: leave its resources as they are
 	Fenced       bool      // its lease is lost, or was since it last ran: what has ended was killed for that
+	Held         string    // what its containers with dependencies wait for in other pods; empty: nothing
 	Memory       map[string]*Memory
 	Health       map[string]Health // by container name
 	Busy         map[string]Task

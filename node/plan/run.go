@@ -101,7 +101,7 @@ func (s *step) keep(c *v1.Container) {
 		return
 	}
 	end := s.ended(c.Name)
-	if end != nil && !m.Restarts(s.Pod, c, end) || Awaited(s.Input, c.Name) != nil {
+	if end != nil && !m.Restarts(s.Pod, c, end) || Waits(s.Input, c.Name) != "" {
 		return
 	}
 	if at := m.Due(end, s.Now); s.Now.Before(at) {

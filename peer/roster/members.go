@@ -30,6 +30,9 @@ func (ro *Roster) Snapshot() map[string]controller.Member {
 	reached := 0 // peers that live, with addresses that lead there
 	for _, r := range records {
 		member := controller.Member{Witness: r.Witness, Replica: !slices.Contains(voting, r.Name), Off: r.Power.Off()}
+		if ro.cfg.Awaited != nil {
+			member.Awaited, member.Stale = ro.cfg.Awaited(r.Name)
+		}
 		seen, ok := ro.cfg.Gossip.Member(r.Name)
 		if ok {
 			switch {

@@ -43,20 +43,22 @@ type Port interface {
 	Linked(name string) bool
 }
 
-// Config is what a [Roster] needs; all but Restarting is required.
+// Config is what a [Roster] needs; all but Restarting and Awaited is required.
 type Config struct {
 	Self, Version string
 	Started       time.Time // of this daemon
 	Settings      identity.Settings
-	Records       Records
-	Gossip        Gossip
-	Raft          Raft
-	Port          Port
-	Meeting       func(peer string) cluster.Meeting
-	Alive         func(peer string) bool
-	Restarting    func(cluster.Member) bool
-	Addresses     func(peer string) []netip.Addr
-	Log           *slog.Logger
+	// Awaited returns Awaited and Stale of a peer's [controller.Member].
+	Awaited    func(peer string) (left time.Duration, stale bool)
+	Records    Records
+	Gossip     Gossip
+	Raft       Raft
+	Port       Port
+	Meeting    func(peer string) cluster.Meeting
+	Alive      func(peer string) bool
+	Restarting func(cluster.Member) bool
+	Addresses  func(peer string) []netip.Addr
+	Log        *slog.Logger
 }
 
 // Roster answers from memory, also without a quorum. Its methods may be called concurrently.

@@ -161,6 +161,9 @@ func (t *site) endangered() (all []admin.Problem) {
 			if r.Restore.Name != "" && !risk.Waits {
 				problem.ID, problem.Early = id+"/restore", admin.Hidden
 			}
+			if risk.Left > 0 { // its own ID keeps the countdown from being folded into the problem of its peer or pool
+				problem.ID = id + "/awaited"
+			}
 			if risk.Alone || risk.Waits {
 				problem.LostWith = r.Primary()
 			}

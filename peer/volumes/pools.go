@@ -173,6 +173,9 @@ func unless(value, none string) *string {
 // the old mount when the disk is back. Where no copy takes over, a pod that waits or has no controller is left alone.
 func (p *pooling) evacuate(ctx context.Context, pv *v1.PersistentVolume) (err error) {
 	r := volume.RecordOf(pv, volume.ClaimOf(pv, p.v.Survey.Claims))
+	if self := p.v.cfg.Self; r.Primary() == self && r.Promote == "" && p.v.cfg.Peers()[self].Awaited > 0 {
+		return nil // after an outage of the site, the disk may only be late
+	}
 	leaves := r.Primary() != p.v.cfg.Self || r.Promote != "" || !r.Wait && !r.Pinned && len(r.InSync) > 0
 	pods, _ := p.users(r.Claim)
 	for _, pod := range pods {

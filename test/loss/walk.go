@@ -58,6 +58,12 @@ func (s *Site) goAndReturn(ctx context.Context, w Way, observer string, o *Outco
 	go func() { // a machine that announces its end takes its time, and pods move meanwhile
 		err := w.gone(s.lab, ctx, o.Victim)
 		close(gone)
+		if w.waits() && err == nil {
+			err = until(ctx, func() error {
+				_, err := s.lab.Run(ctx, observer, "rookery", "volumes", "promote", Namespace+"/data-"+Volume+"-0", "--yes")
+				return err
+			})
+		}
 		if w.Back > 0 {
 			time.Sleep(w.Back)
 			err = errors.Join(err, w.back(s.lab, ctx, o.Victim))

@@ -64,8 +64,14 @@ func (w Way) Row() string {
 	if w.Moves {
 		pods = "move once"
 	}
+	if w.waits() {
+		pods += "; volumes [wait first](blackout.md)"
+	}
 	return fmt.Sprintf("| `%s` | %s | %s | %s | %s |", w.Name, w.What, w.Sign, back, pods)
 }
+
+// waits tells whether the volume waits for the machine, so that the walk has to promote it.
+func (w Way) waits() bool { return w.Sign == Unmet && w.Moves }
 
 func start(l *lab.Lab, ctx context.Context, host string) error { return l.Start(ctx, host) }
 

@@ -2,6 +2,7 @@
 package pools
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -79,8 +80,8 @@ func TestPools(t *testing.T) {
 		name string
 		run  func(site)
 	}{
-		{"add", site.add}, {"cancel", site.cancel}, {"move", site.move}, {"missing", site.missing}, {"failing", site.failing},
-		{"old image", site.oldImage}, {"compose", site.compose}, {"replace", site.replace}, {"remove", site.remove}, {"give up", site.giveUp},
+		{"add", site.add}, {"cancel", site.cancel}, {"move", site.move}, {"late", site.late}, {"missing", site.missing},
+		{"failing", site.failing}, {"old image", site.oldImage}, {"compose", site.compose}, {"replace", site.replace}, {"remove", site.remove}, {"give up", site.giveUp},
 	}...) {
 		if !t.Run(step.name, func(t *testing.T) { step.run(site{l, t}) }) {
 			t.Fatal(site{l, t}.sh("h3", "rookery get pods,pv,events -A -o wide; rookery pools; rookery volumes; rookery status"))
@@ -145,6 +146,31 @@ func (s site) move() {
 	s.reads("cache", "first")
 	s.sh("h1", "rookery volumes move cache --pool big --timeout 4m")
 	s.reads("cache", "first")
+}
+
+// late has the whole site lose power, and h1 mount its second disk when the others would long have taken over.
+func (s site) late() {
+	const pod = "rookery get pods -l app=photos -o name"
+	s.write("photos", "early")
+	s.copied("h2", "photos", "early")
+	before := s.sh("h3", pod)
+	s.write("photos", "last")
+	for _, strike := range []func(context.Context, string) error{s.Freeze, s.Crash} {
+		for _, h := range s.Peers() {
+			s.must(strike(s.t.Context(), h.Name))
+		}
+	}
+	for _, h := range s.Peers() {
+		s.must(s.Start(s.t.Context(), h.Name))
+	}
+	s.sh("h2", "mount -o loop $D.img $D")
+	s.until("h3", "rookery status", "waits up to 4m0s more before it fails over: its disk on h1 is missing")
+	s.sh("h1", "mount -o loop $D.img $D")
+	s.reads("photos", "last")
+	s.reads("cache", "first")
+	if after := s.sh("h3", pod); after != before {
+		s.t.Errorf("%s was replaced by %s", before, after)
+	}
 }
 
 // missing has h1 lose power, and boot without its second disk.

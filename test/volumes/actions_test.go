@@ -202,12 +202,12 @@ func (w *walk) goesOn(a action, at time.Duration, not string) {
 	}
 }
 
-// holdsOn wants the pod to wait for a primary that was stopped in order, for longer than a failover takes.
+// holdsOn wants the pod to wait for a primary that was stopped in order or with the whole site, for longer than a failover takes.
 func (w *walk) holdsOn(peer string) {
 	if writer, err := w.writes(failoverTime, peer); err == nil {
-		w.violated("the pod went on on %s while %s was down in order", writer.Peer, peer)
-	} else if err := retry(ordinaryGrace, time.Second, w.waiting); err != nil {
-		w.violated("%s is down in order: %v", peer, err)
+		w.violated("the pod went on on %s while it should wait for %s", writer.Peer, peer)
+	} else if err := retry(patience, time.Second, w.waiting); err != nil {
+		w.violated("the pod waits for %s: %v", peer, err)
 	}
 }
 
@@ -222,12 +222,16 @@ func (w *walk) blackout(a action, off string) {
 	w.anyMoment(a)
 	first, second, third := w.roles()
 	for _, peer := range []string{first, second, third} {
-		w.strike(crash, peer, peer == first)
+		w.takeAway(crash, peer) // no blow: a power cut of the whole site excuses no loss
 	}
 	at := ledger.Now()
 	w.bringBack(except(off)...)
 	w.returnLater(off)
-	w.goesOn(a, at, off)
+	if off == first {
+		w.holdsOn(off)
+	} else {
+		w.goesOn(a, at, off)
+	}
 }
 
 // outdate offers the cluster a copy that is too old. It may wait, or use a newer one on the third peer.

@@ -22,7 +22,8 @@ func Lead(v *View) []Action {
 			if !member || primary.Absent {
 				p.failOver(g)
 			}
-		case member && !primary.Dead || member && !p.ordered(g) && !p.restorable(g) && p.stays(g) != "":
+		case member && !primary.Dead:
+		case member && !p.ordered(g) && !p.restorable(g) && (p.stays(g) != "" || p.awaits(g) > 0):
 		case !p.Fenced[r.Primary()]:
 			p.do(Action{Kind: Fence, Volumes: g.names(), Peer: r.Primary()})
 		case p.restorable(g):

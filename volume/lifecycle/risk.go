@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Health is what the primary of a volume says of it.
@@ -24,6 +25,8 @@ type Risk struct {
 	Waits     bool // no pod gets the volume until the primary is back, or a person has decided
 	Alone     bool // no second peer that lives has it in sync
 	FailsOver bool // a copy is about to take over by itself
+	// Left is how long a volume that Waits does so at most, after an outage of the site; 0: there is no limit.
+	Left time.Duration
 }
 
 // Risks are the volumes that wait, or would not survive the loss of their primary as their claims say. The view is as
@@ -71,7 +74,7 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	primary, member := p.Peers[name]
 	promote := fmt.Sprintf("fail over to a copy with `rookery volumes promote %s`, which first shows what would be lost",
 		r.Claim)
-	what, do := "", ""
+	what, do, left := "", "", p.awaits(g)
 	switch {
 	case !member:
 		what, do = "its peer "+name+" was removed", promote
@@ -82,6 +85,8 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 		what, do = "its peer "+name+" cannot do its work", "repair "+name+"; or "+promote
 	case !primary.Alive:
 		what, do = "its peer "+name+" is away", "bring "+name+" back, and nothing is lost; or "+promote
+	case h.Broken != "" && h.Lost && left > 0 && !r.Frozen && !g.any((*Record).manual) && len(r.InSync) > 0:
+		return countdown(r, left, "its disk on "+name+" is missing", "mount that disk (`rookery pools` names it)")
 	case h.Broken != "":
 		return Risk{What: "waits: the volumes of " + name + " cannot be used: " + h.Broken,
 			Do: "check the disk of " + name + " with `dmesg` and `rookery check`; or " + promote, Waits: true}
@@ -100,11 +105,11 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 		return Risk{What: "has lost a copy: " + what, Do: "bring " + name + " back; else another peer gets it within ten minutes"}
 	}
 	why := ""
-	if pod := p.remaining(g); member && !primary.Alive && !g.any((*Record).manual) && pod != "" {
+	if pod := p.remaining(g); member && !primary.Alive && !g.any((*Record).manual) && pod != "" && left == 0 {
 		do = "bring " + name + " back. If another peer suits the pod, delete it to fail over before its tolerations " +
 			"expire, without the last writes"
 	}
-	if member && (!primary.Alive || g.any((*Record).manual)) {
+	if member && (!primary.Alive && left == 0 || g.any((*Record).manual)) {
 		why = p.stays(g)
 	}
 	mayHave := func(peer string) bool { return !slices.Contains(h.Lacking, peer) }
@@ -129,6 +134,10 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	case !slices.ContainsFunc(p.undamaged(g), g.inSync) && slices.ContainsFunc(p.undamaged(g), has):
 		why = "the copy on " + strings.Join(slices.DeleteFunc(inSync, func(peer string) bool { return !g.damaged(peer) }), " and ") +
 			" is damaged, while that on " + strings.Join(p.undamaged(g), " and ") + " is outdated"
+	case left > 0 && primary.Yielding:
+		return countdown(r, left, what, "repair "+name)
+	case left > 0 && !primary.Alive:
+		return countdown(r, left, what, "start "+name)
 	default:
 		return Risk{What: "is about to fail over: " + what, Do: "wait a few seconds; if this lasts, " + promote,
 			Alone: true, FailsOver: true}

@@ -205,6 +205,7 @@ func (w *world) mend() {
 	w.checkNoFalseAlarm()
 	if off == nil && w.failure == "" && w.seed%4 == 0 {
 		w.checkRest()
+		w.checkBlackout()
 	} else if off == nil && w.failure == "" && w.seed%4 == 1 {
 		w.checkDrain()
 	} else if off == nil && w.failure == "" && w.seed%8 == 2 {

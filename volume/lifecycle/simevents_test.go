@@ -50,6 +50,7 @@ func (w *world) fault() {
 		m.cut, m.sudden = true, w.now
 	case 5:
 		w.tell("all lose their power, and %s stays off", m.name)
+		w.outage = true
 		for _, other := range w.machines {
 			if other.crash(); other != m {
 				other.start()

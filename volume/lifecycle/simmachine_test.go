@@ -27,6 +27,7 @@ type machine struct {
 	clock                  time.Duration // by how much it is wrong
 	fuse                   int           // it loses its power at this write from now; 0: it does not
 	heard                  time.Duration // when the leader last did of it
+	awaited                time.Duration // until when, after an outage
 	unfit                  bool          // it counts as dead, and goes on working without a lease
 	sudden                 time.Duration // when it last suffered something that nobody had planned
 	wiped                  time.Duration // when its disk was last replaced

@@ -36,6 +36,7 @@ type world struct {
 	revision int
 	pending  []pendingWrite
 
+	outage    bool // the quorum was gone, and no leader has noted that yet
 	leader    *machine
 	term      time.Duration // when it began
 	renewed   map[*machine]time.Duration
@@ -127,8 +128,8 @@ func (w *world) peersSeenBy(m *machine) map[string]Peer {
 			alive := m.reaches(other) || m.reaches(w.leader) && w.now-other.heard < 4*time.Second
 			alive = alive && !other.unfit
 			peers[other.name] = Peer{
-				Yielding: other.unfit,
-				Alive:    alive, Dead: !alive, Witness: other.witness, Ready: alive && !other.witness, Cordoned: other.cordoned,
+				Yielding: other.unfit, Awaited: (max(other.awaited-w.now, 0) + outageWait - 1).Truncate(outageWait),
+				Alive: alive, Dead: !alive, Witness: other.witness, Ready: alive && !other.witness, Cordoned: other.cordoned,
 				Absent: !alive && w.now-other.heard > 100*time.Second,
 			}
 		}
@@ -211,6 +212,7 @@ func (w *world) release(by *machine, name string) error {
 func (w *world) second() {
 	w.now += time.Second
 	w.elect()
+	w.await()
 	w.pending = slices.DeleteFunc(w.pending, func(write pendingWrite) bool {
 		if w.leader != nil && w.now >= write.due {
 			_ = w.store(write.record) // its writer has given it up
@@ -339,7 +341,11 @@ func (w *world) schedule() {
 	before := len(w.pods)
 	w.pods = slices.DeleteFunc(w.pods, func(p *pod) bool {
 		dead := !peers[p.on.name].Alive
-		if !p.evicted && (!p.wanted || dead && w.now-max(p.on.heard, w.term) > p.tolerates || p.on.removed) {
+		stays := peers[p.on.name].Awaited > 0 && slices.ContainsFunc(p.volumes, func(name string) bool {
+			r := w.objects[name].record
+			return r.Made && r.Primary() == p.on.name && !r.Complete() && r.Promote == ""
+		})
+		if !p.evicted && (!p.wanted || dead && !stays && w.now-max(p.on.heard, w.term) > p.tolerates || p.on.removed) {
 			p.evicted = true
 		}
 		moved := slices.ContainsFunc(p.volumes, func(name string) bool { return w.objects[name].record.Primary() != p.on.name })

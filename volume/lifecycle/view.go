@@ -30,7 +30,9 @@ type View struct {
 	Crowded     bool // it has less room than its [Headroom]
 	// Squeezed are snapshots whose room writers need more than an absent peer needs them as a base, by volume.
 	Squeezed map[string][]string
-	Memory   Memories
+	// Unplugged are the volumes whose pool is away. Local has nothing of them.
+	Unplugged map[string]bool
+	Memory    Memories
 
 	// For [Lead] and [Place]:
 	Fenced map[string]bool  // peers on which no pod that needs a lease runs, and none starts before the actions are done
@@ -51,6 +53,8 @@ type Peer struct {
 	Absent   bool // it has not been ready for so long that its copies are given to others
 	Yielding bool // it counts as dead although it runs, and lets its lease expire
 	Pools    Pools
+	// Awaited is for how much longer its volumes wait for it after an outage of the site; 0: they do not.
+	Awaited time.Duration
 }
 
 // Pod is a user of volumes.
