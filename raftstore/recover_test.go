@@ -61,6 +61,8 @@ func TestLostPeersFollowTheSurvivor(t *testing.T) {
 		s.halt("b", "c")
 		if a := s.recovered(t, "a"); a.Revision() <= seen {
 			t.Errorf("the revision has gone back from %d to %d", seen, a.Revision())
+		} else if !a.Status().Recovered {
+			t.Errorf("term %d does not count as the first since the recovery", a.Status().Term)
 		}
 		time.Sleep(time.Minute)
 		s.Start("b", false)
