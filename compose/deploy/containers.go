@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/objects/containernames"
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -90,11 +91,8 @@ func (w *workload) currentContainers() []Container {
 
 func (w *workload) container(m member, i int) Container {
 	c := Container{
-		Name: fmt.Sprintf("%s-%s-%d", w.project, m.Service, i+1), Service: m.Service, Index: i + 1, Container: m.Container,
-		Created: w.CreationTimestamp.Time, State: Created, OneOff: w.kind == kindPod,
-	}
-	if m.ContainerName != "" && i == 0 {
-		c.Name = m.ContainerName
+		Name: containernames.Name(w.project, m.Service, m.ContainerName, i+1), Service: m.Service, Index: i + 1,
+		Container: m.Container, Created: w.CreationTimestamp.Time, State: Created, OneOff: w.kind == kindPod,
 	}
 	spec := &w.template.Spec
 	switch {

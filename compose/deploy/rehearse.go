@@ -49,7 +49,11 @@ func (u *upgrade) rehearse(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return refused(append(slices.Concat(found...), clashes...))
+	taken, err := u.checkNames(ctx)
+	if err != nil {
+		return err
+	}
+	return refused(slices.Concat(slices.Concat(found...), clashes, taken))
 }
 
 func messageOf(err error) string {

@@ -44,6 +44,9 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 	if err := ownsItsPod(model, o.Service); err != nil {
 		return "", err
 	}
+	if err := p.checkRunName(ctx, o); err != nil {
+		return "", err
+	}
 	if dependencies := activeDependencies(model, o.Service); len(dependencies) > 0 && !o.NoDeps {
 		up := UpOptions{Services: dependencies, RemoveOrphans: o.RemoveOrphans, Images: o.Images, Folders: o.Folders}
 		if err := p.Up(ctx, model, up); err != nil {
@@ -116,6 +119,9 @@ func (p *Project) prepareRun(ctx context.Context, model *types.Project, o RunOpt
 		return nil, nil, err
 	}
 	w, err := readWorkload(p.Name, pod)
+	if err == nil && o.Name != "" { // a dependency may have taken it since
+		err = p.checkStart(ctx, u.before, namesOf(w))
+	}
 	if err == nil && here {
 		err = u.checkVolumesHere(w)
 	}
@@ -148,9 +154,6 @@ func (u *upgrade) selectOneOff(o RunOptions) (*object, error) {
 	}
 	suffix := "-run-" + rand.String(12)
 	name := cmp.Or(o.Name, u.Name+"-"+o.Service.Name+suffix)
-	if slices.ContainsFunc(u.before.containers(nil), func(c Container) bool { return c.Name == name }) {
-		return nil, fmt.Errorf("the container name %q is in use: choose another, or run `rookery compose rm`", name)
-	}
 	typedPod, err := oneOffPod(w, strings.TrimRight(fmt.Sprintf("%.40s", w.Name), "-")+suffix, name, o)
 	if err != nil {
 		return nil, err

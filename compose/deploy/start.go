@@ -28,17 +28,23 @@ func (p *Project) Start(ctx context.Context, scope Scope, wait Wait) error {
 	if err != nil {
 		return err
 	}
+	chosen = inOrder(withAll(chosen, s.workloads, (*workload).dependsOn))
+	runsAgain := func(w *workload) bool {
+		return w.kind == kindJob && (w.view.Failure != "" || w.finished && w.runsAny(scope.Named))
+	}
+	starts := func(w *workload) bool { return runsAgain(w) || !w.finished && !w.isActive() }
+	if err := p.checkStart(ctx, s, namesOf(filter(chosen, starts)...)); err != nil {
+		return err
+	}
 	homes, err := p.rememberHomes(ctx, s)
 	if err != nil {
 		return err
 	}
-	chosen = inOrder(withAll(chosen, s.workloads, (*workload).dependsOn))
 	for _, w := range chosen {
-		again := w.kind == kindJob && (w.view.Failure != "" || w.finished && w.runsAny(scope.Named))
 		switch home := w.homeAffinity(homes); {
-		case home != nil && (again || !w.finished && !w.isActive() || w.hasPartlyEnded()):
+		case home != nil && (starts(w) || w.hasPartlyEnded()):
 			err = p.startAtHome(ctx, s.objects[w.key()], w, home)
-		case again:
+		case runsAgain(w):
 			err = p.runAgain(ctx, s.objects[w.key()], w)
 		case w.stopped:
 			p.announce([]*workload{w}, "Starting")
@@ -62,11 +68,14 @@ func (p *Project) Restart(ctx context.Context, scope Scope, alone bool, grace *i
 	if err != nil {
 		return err
 	}
+	chosen = inOrder(withAll(chosen, s.workloads, func(w, other *workload) bool { return !alone && other.restartsWith(w) }))
+	if err := p.checkStart(ctx, s, namesOf(filter(chosen, func(w *workload) bool { return !w.isActive() })...)); err != nil {
+		return err
+	}
 	homes, err := p.rememberHomes(ctx, s)
 	if err != nil {
 		return err
 	}
-	chosen = inOrder(withAll(chosen, s.workloads, func(w, other *workload) bool { return !alone && other.restartsWith(w) }))
 	for _, w := range chosen {
 		p.announce([]*workload{w}, "Restarting")
 		switch home := w.homeAffinity(homes); {

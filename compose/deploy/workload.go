@@ -14,12 +14,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/containernames"
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
 )
 
 const (
 	// servicesAnnotation of a workload has its [description].
-	servicesAnnotation = "compose.rookery.io/services"
+	servicesAnnotation = containernames.Annotation
 	// stoppedSelector is a label that no node has. A DaemonSet, which cannot be scaled to 0, is stopped by selecting it.
 	stoppedSelector = "compose.rookery.io/stopped"
 	// oneOffLabel is on the pod of a `run`.

@@ -21,32 +21,35 @@ func (r *Reader) listUnfinishedProjects(ctx context.Context, o *status.Objects) 
 		return fmt.Errorf("list namespaces: %w", err)
 	}
 	var all []types.NamespacedName
+	names := map[string]string{}
 	for _, ns := range namespaces {
-		switch name, err := r.unfinishedProject(ctx, ns.Name); {
+		name, unfinished, err := r.project(ctx, ns.Name)
+		switch names[ns.Name] = name; {
 		case err != nil && !apierrors.IsNotFound(err):
 			return fmt.Errorf("read the Compose project of namespace %s: %w", ns.Name, err)
-		case name != "":
+		case unfinished:
 			all = append(all, types.NamespacedName{Namespace: ns.Name, Name: name})
 		}
 	}
-	o.UnfinishedProjects = all
+	o.UnfinishedProjects, o.ProjectNames = all, names
 	return nil
 }
 
-// unfinishedProject is the name of a namespace's project if its last `up` has not ended well, and else empty. A Source
+// project returns the name of a namespace's project, and whether its last `up` has not ended well. A Source
 // has problems of its own, and leaves the files of an earlier `up` as they were.
-func (r *Reader) unfinishedProject(ctx context.Context, namespace string) (string, error) {
+func (r *Reader) project(ctx context.Context, namespace string) (name string, unfinished bool, _ error) {
 	local := metav1.GetOptions{ResourceVersion: "0"}
 	record, err := r.client.CoreV1().ConfigMaps(namespace).Get(ctx, compose.RecordName, local)
-	if err != nil || record.Labels[delivery.SourceLabel] != "" {
-		return "", err
+	if err != nil {
+		return "", false, err
+	}
+	if name = compose.RecordedName(namespace, record.Data); record.Labels[delivery.SourceLabel] != "" {
+		return name, false, nil
 	}
 	files, err := r.client.CoreV1().Secrets(namespace).Get(ctx, compose.FilesName, local)
 	if err != nil {
-		return "", err
+		return name, false, err
 	}
-	if _, open := files.Data[compose.UnfinishedKey]; !open {
-		return "", nil
-	}
-	return compose.RecordedName(namespace, record.Data), nil
+	_, unfinished = files.Data[compose.UnfinishedKey]
+	return name, unfinished, nil
 }

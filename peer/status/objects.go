@@ -71,6 +71,8 @@ type Objects struct {
 	Others []*unstructured.Unstructured
 	// UnfinishedProjects are the Compose projects whose last `up` has begun to write, and has not ended well.
 	UnfinishedProjects []types.NamespacedName
+	// ProjectNames are those of Compose projects, by namespace. A project that it lacks is named as its namespace.
+	ProjectNames map[string]string
 	// Faults are what the Ingress controller has found.
 	Faults []Fault
 	// Rebalancing is the ConfigMap with its state; nil: there is none.
@@ -95,7 +97,7 @@ func (o Objects) Problems() []admin.Problem {
 	sets := c.replicated()
 	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(), c.publishedPorts(),
 		c.conditions(), c.sources(), c.unfinishedProjects(), c.orphanedFolders(), c.storage(), c.checkpoints(), c.undone(), c.undeleted(),
-		c.danglingLinks(), c.lentClaims(), c.unsavedFolders(), c.remoteFolders(), c.webhooks(),
+		c.duplicateContainers(), c.danglingLinks(), c.lentClaims(), c.unsavedFolders(), c.remoteFolders(), c.webhooks(),
 		c.survival(sets), c.moves(sets), c.strategies(), c.unconfined(), c.outdatedPeers())
 }
 
