@@ -23,6 +23,8 @@ type Machine struct {
 	Program   string // its path
 	Peer      bool   // it belongs to a cluster
 	Name      string // of that peer; "": not known
+	CA        string // that peer's CA certificate, DER in base64; "": not known
+	Joining   bool   // it has the mark of [JoiningSuffix]
 	// PodmanLogs: podman.service writes each request to the journal, and no drop-in of ours was overridden for that.
 	PodmanLogs bool
 }
@@ -43,7 +45,9 @@ command -v rookery >/dev/null && echo "program=$(readlink -f "$(command -v rooke
 if [ -d /run/systemd/system ] && systemctl show --property=Environment podman.service 2>/dev/null | grep -q log-level=info; then
 	systemctl show --property=DropInPaths podman.service | grep -q 10-rookery.conf || echo podmanlogs=yes
 fi
-[ ! -e "$pki/peer.crt" ] || { echo peer=yes; echo "certificate=$(sed -n '/^-----END/q; /^-----/!p' "$pki/peer.crt" | tr -d '\n')"; }
+der() { sed -n '/^-----END/q; /^-----/!p' "$1" | tr -d '\n'; }
+[ ! -e "$pki/peer.crt" ] || { echo peer=yes; echo "certificate=$(der "$pki/peer.crt")"; echo "ca=$(der "$pki/ca.crt")"; }
+` + markPath + `[ ! -e "$mark" ] || echo joining=yes
 true`
 
 func parse(out string) (Machine, error) {
@@ -61,6 +65,7 @@ func parse(out string) (Machine, error) {
 		System: found["system"], Arch: arch, Kernel: kernel, Installer: found["installer"], Rookery: found["rookery"], Program: found["program"],
 		Systemd: found["systemd"] != "", Service: found["service"] != "", Podman: found["podman"] != "", Peer: found["peer"] != "",
 		Name: peerName(found["certificate"]), PodmanLogs: found["podmanlogs"] != "",
+		CA: found["ca"], Joining: found["joining"] != "",
 	}, nil
 }
 
@@ -79,14 +84,23 @@ func architectures(uname, dpkg, bits string) (arch, kernel string) {
 	return kernel, ""
 }
 
-// peerName reads a peer's certificate, DER in base64; "" if it is none.
-func peerName(certificate string) string {
+// parseCertificate reads DER in base64; nil if that is no certificate.
+func parseCertificate(certificate string) *x509.Certificate {
 	der, err := base64.StdEncoding.DecodeString(certificate)
 	if err != nil {
-		return ""
+		return nil
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
+		return nil
+	}
+	return cert
+}
+
+// peerName reads a peer's certificate, DER in base64; "" if it is none.
+func peerName(certificate string) string {
+	cert := parseCertificate(certificate)
+	if cert == nil {
 		return ""
 	}
 	return strings.TrimPrefix(cert.Subject.CommonName, "system:node:")

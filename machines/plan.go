@@ -16,6 +16,7 @@ type Step struct {
 	Script string // for sh, as root; it ends at the first command that fails
 	File   string // path of what the script reads from its standard input
 	Text   string // or that itself
+	Shown  bool   // all that it prints is for the user, also if it succeeds
 }
 
 // Wish is what a machine shall become.
@@ -23,6 +24,7 @@ type Wish struct {
 	Name        string // of the peer; "": as the machine is called
 	Config      string // text of its configuration file; "": what it has
 	Join, Token string
+	Cluster     Cluster // nil: it has no members
 }
 
 // inbox is where packages are put. Only root can write there.
@@ -35,10 +37,11 @@ const config = `config=${ROOKERY_CONFIG:-/etc/rookery/config.yaml}; umask 077; m
 // podmanLog is where [configs.PodmanLog] is on a machine without the package.
 const podmanLog = "/etc/systemd/system/podman.service.d/10-rookery.conf"
 
-// Add returns what makes a machine a peer.
+// Add returns what makes a machine a peer; nothing for a member of the wished cluster. Wherever the steps are
+// interrupted, the machine founds no cluster of its own, and those of another Add complete the work.
 func Add(m Machine, o Offer, w Wish) ([]Step, error) {
 	if m.Peer {
-		return nil, errors.New("it is a peer already: `rookery status` there says of which cluster. To leave that, remove it with `rookery peers remove`, and type `rookery reset` on it")
+		return resume(m, w)
 	}
 	steps, err := Install(m, o)
 	if err != nil {
@@ -50,18 +53,9 @@ func Add(m Machine, o Offer, w Wish) ([]Step, error) {
 	if w.Name != "" {
 		steps = append(steps, Step{Does: "naming it " + w.Name, Text: w.Name + "\n", Script: config + `read -r name; touch "$config"; sed -i '/^name:/d' "$config"; printf '\nname: %s\n' "$name" >>"$config"`})
 	}
-	join := Step{Does: "joining the cluster", Text: fmt.Sprintf("ROOKERY_JOIN=%s\nROOKERY_TOKEN=%s\n", w.Join, w.Token)}
-	steps = append(steps, Step{Does: "checking what it lacks", Text: join.Text, Script: `while read -r setting; do export "$setting"; done; rookery check`})
-	if m.Systemd { // it reads both once, from a file that only root can read
-		join.Script = `umask 077; unit=/run/systemd/system/rookery.service.d; mkdir -p $unit
-cat >/run/rookery-join; printf '[Service]\nEnvironmentFile=/run/rookery-join\n' >$unit/join.conf
-trap 'rm -rf $unit /run/rookery-join; systemctl daemon-reload' EXIT
-systemctl daemon-reload; systemctl enable -q rookery
-systemctl restart rookery || { journalctl -u rookery -n 5 -o cat >&2; systemctl disable -q --now rookery; exit 1; }`
-	} else {
-		join.Script = `while read -r setting; do export "$setting"; done; rookery up --detach`
-	}
-	return append(steps, join), nil
+	steps = append(steps, checkStep(w), joinStep(m, w))
+	steps[0].Script = setMark + steps[0].Script
+	return steps, nil
 }
 
 // Upgrade returns what gives a peer the offered rookery. Its pods run on. Wherever the steps are interrupted, the

@@ -18,6 +18,8 @@ import (
 // known hosts. Questions of ssh reach the terminal.
 type Shell struct {
 	Meter Meter // shows the files that Do sends; may be nil
+	// Show is called with each line that a step with [Step.Shown] prints, before Do returns. It may be nil.
+	Show func(line string)
 
 	target string // [USER@]HOST
 	flags  []string
@@ -101,7 +103,11 @@ func (s *Shell) Do(ctx context.Context, step Step) error {
 		defer done()
 		in, size = io.TeeReader(f, count), info.Size()
 	}
-	_, err := s.run(ctx, fmt.Sprintf("set -e; size=%d\n%s", size, step.Script), in)
+	var show func(string)
+	if step.Shown {
+		show = s.Show
+	}
+	_, err := s.runShowing(ctx, fmt.Sprintf("set -e; size=%d\n%s", size, step.Script), in, show)
 	return err
 }
 
@@ -110,6 +116,11 @@ const begins = "--- rookery ---"
 
 // run returns what a script prints. The error has the end of what it said about its failure.
 func (s *Shell) run(ctx context.Context, script string, in io.Reader) (string, error) {
+	return s.runShowing(ctx, script, in, nil)
+}
+
+// runShowing is run. If show is not nil, it gets each line that the script prints, and the error does not repeat these.
+func (s *Shell) runShowing(ctx context.Context, script string, in io.Reader, show func(string)) (string, error) {
 	script = "echo " + quote(begins) + "\n" + script
 	command := "sh -c " + quote(script)
 	if s.sudo {
@@ -126,6 +137,13 @@ func (s *Shell) run(ctx context.Context, script string, in io.Reader) (string, e
 	login, printed, began := strings.Cut(out.String(), begins+"\n")
 	if !began {
 		printed = login
+	} else if show != nil {
+		for line := range strings.Lines(printed) {
+			if line = strings.TrimRight(line, " \n"); line != "" {
+				show(line)
+			}
+		}
+		printed = ""
 	}
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		if ctx.Err() != nil {

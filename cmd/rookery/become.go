@@ -14,6 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
+	"github.com/rundigitalplatform/rookery/machines"
 )
 
 // foundedMark is there from before a new cluster's identity is made until its
@@ -107,7 +108,7 @@ func (c *config) canBegin() error {
 	case len(c.Join) == 0 && c.Witness:
 		return errors.New("a witness votes in a cluster of other machines: add --join HOST --token TOKEN; " + line)
 	case len(c.Join) == 0 && c.Token == "":
-		return nil
+		return canFound()
 	case len(c.Join) == 0:
 		return errors.New("--token needs --join HOST, the name or address of a peer; " + line)
 	case c.Token == "":
@@ -118,6 +119,22 @@ func (c *config) canBegin() error {
 	}
 	_, err := cluster.ParseHost(c.Join[0])
 	return err
+}
+
+// canFound is an error on a machine that `rookery peers add` has begun to add to a cluster. Its unit may start at any
+// time without the token, as after a reboot.
+func canFound() error {
+	path, _ := configPath()
+	mark := path + machines.JoiningSuffix
+	switch _, err := os.Stat(mark); {
+	case err == nil:
+		return fmt.Errorf("`rookery peers add` has not finished adding this machine to a cluster: run that command again. "+
+			"To make a new cluster here instead, delete %s", mark)
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission): // only root can start a peer
+		return nil
+	default:
+		return fmt.Errorf("check whether this machine is being added to a cluster: %w", err)
+	}
 }
 
 // become makes or loads this peer's identity: of a new cluster, of the one to

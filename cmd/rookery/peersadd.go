@@ -2,19 +2,24 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/machines"
 	"github.com/rundigitalplatform/rookery/machines/fleet"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/check"
 )
 
@@ -48,11 +53,15 @@ A machine of another architecture, or one without internet, needs packages:
 			if err != nil {
 				return err
 			}
+			peers, err := client.Peers(c.Context())
+			if err != nil {
+				return fmt.Errorf("list the peers: %w", err)
+			}
 			token, err := client.CreateToken(c.Context(), time.Hour)
 			if err != nil {
 				return fmt.Errorf("create token: %w", err)
 			}
-			wish.Join, wish.Token = token.Address, token.Token
+			wish.Join, wish.Token, wish.Cluster = token.Address, token.Token, members{token.Token, peers}
 			err = op.Add(c.Context(), targets, identity, wish, check.BootCure)
 			return errors.Join(err, client.RevokeToken(context.WithoutCancel(c.Context()), token.ID))
 		},
@@ -62,6 +71,19 @@ A machine of another architecture, or one without internet, needs packages:
 	c.Flags().StringVar(&name, "name", "", "name of the peer (default: the machine's)")
 	c.Flags().StringVar(&configFile, "config", "", "configuration file to give them, such as this machine's (default: what they have)")
 	return c
+}
+
+// members are the peers of the cluster that has made a token.
+type members struct {
+	token string
+	peers []admin.PeerInfo
+}
+
+// Has implements [machines.Cluster].
+func (m members) Has(peer string, ca *x509.Certificate) bool {
+	token, err := cluster.ParseToken(m.token)
+	return err == nil && token.Pin == identity.Pin(ca) &&
+		slices.ContainsFunc(m.peers, func(p admin.PeerInfo) bool { return p.Name == peer })
 }
 
 // operator offers other machines this program, and the packages of a directory if one is given.

@@ -33,7 +33,11 @@ func (o Operator) Add(ctx context.Context, destinations []string, identity strin
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(o.Out, "%s: is a peer\n", to)
+		if m := r.machine; m.Peer && !m.Joining {
+			fmt.Fprintf(o.Out, "%s: is a peer of this cluster already, as %s\n", to, m.Name)
+		} else {
+			fmt.Fprintf(o.Out, "%s: is a peer\n", to)
+		}
 		if !r.machine.Systemd {
 			fmt.Fprintf(o.Out, "%s: has no systemd, so nothing starts the peer after a reboot: %s\n", to, bootCure)
 		}

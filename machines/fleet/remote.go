@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/machines"
 )
 
@@ -56,6 +57,7 @@ func (o Operator) connectPeer(ctx context.Context, peer string, targets []machin
 // take does there what plan says. It tells each step under that name.
 func (r *remote) take(ctx context.Context, name string, plan func(machines.Machine) ([]machines.Step, error)) error {
 	fmt.Fprintf(r.op.Out, "%s: %s\n", name, r.machine)
+	r.Show = func(line string) { fmt.Fprintf(r.op.Out, "%s:   %s\n", name, printable.Line(line)) }
 	steps, err := plan(r.machine)
 	if err != nil {
 		return err
