@@ -120,10 +120,10 @@ func (z *lanZone) forward(q dns.Question, name string) (r reply, exists bool) {
 	if strings.Join(labels, ".") == "ns.dns" {
 		return reply{answer: addresses(q.Name, q.Qtype, z.listening())}, true
 	}
-	if ips, found := z.ingress(strings.TrimSuffix(name, "."), labels); found {
+	if ips := z.machines(labels); len(ips) > 0 { // no Ingress leads the site's own names elsewhere
 		return reply{answer: addresses(q.Name, q.Qtype, ips)}, true
 	}
-	if ips := z.machines(labels); len(ips) > 0 {
+	if ips, found := z.ingress(strings.TrimSuffix(name, "."), labels); found {
 		return reply{answer: addresses(q.Name, q.Qtype, ips)}, true
 	}
 	r, exists = z.service(q, labels)

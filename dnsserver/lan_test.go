@@ -39,7 +39,7 @@ status: {loadBalancer: {ingress: [{ip: 192.0.2.1}, {ip: 192.0.2.2}, {ip: 192.0.2
 ---
 kind: Ingress
 metadata: {name: shop, namespace: yard}
-spec: {rules: [{host: Shop.home.arpa}, {host: "*.apps.home.arpa"}]}
+spec: {rules: [{host: Shop.home.arpa}, {host: "*.apps.home.arpa"}, {host: b.home.arpa}]}
 status: {loadBalancer: {ingress: [{ip: 192.0.2.1}, {ip: 192.0.2.2}, {ip: 192.0.2.3}, {ip: "2001:db8::2"}, {ip: "2001:db8::3"}]}}
 ---
 kind: Namespace

@@ -37,7 +37,7 @@ type builder struct {
 func (b *builder) build(ingresses []*networkingv1.Ingress, rules gateway.Result) {
 	b.table, b.told = newTable(), map[problem]bool{}
 	b.table.used, b.table.logins, b.table.trusts, b.table.doors = map[string]bool{}, map[login]bool{}, map[string]bool{}, map[uint16]*door{}
-	ingresses = slices.Clone(ingresses)
+	b.table.holders, ingresses = b.holders, slices.Clone(ingresses)
 	slices.SortFunc(ingresses, older)
 	for _, ing := range ingresses {
 		b.add(ing)

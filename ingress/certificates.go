@@ -42,7 +42,7 @@ func (c *certificates) get(hello *tls.ClientHelloInfo) (*tls.Certificate, error)
 		}
 	}
 	switch _, known := t.known(name); {
-	case !known || name == "":
+	case !known || name == "" || t.onlyBarred(name):
 		return c.nameless(hello)
 	case t.exact[name] != nil:
 		return c.ours.get(name, byRule, []string{name}, nil)

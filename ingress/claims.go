@@ -84,9 +84,9 @@ func ofGateways(ledger hosts.Ledger) (seen []hosts.Seen) {
 func (l *hostLedger) holders(all []*networkingv1.Ingress) *hosts.Holders {
 	ledger, stored, _ := l.read() // as in recorded
 	if stored == nil {
-		return nil
+		return l.site(nil).Unrecorded(l.shares)
 	}
-	return hosts.Decide(ledger.Next(append(claimsOf(all), ofGateways(ledger)...), false), l.shares)
+	return l.site(stored).Decide(ledger.Next(append(claimsOf(all), ofGateways(ledger)...), false), l.shares)
 }
 
 // record is the leader's: it stores the ledger of these claims, if that is another. Unless whole, the Gateways have
@@ -102,7 +102,11 @@ func (l *hostLedger) record(ctx context.Context, cfg Config, seen []hosts.Seen, 
 		}
 		seen = append(seen, ofGateways(ledger)...)
 	}
-	data := map[string]string{ledgerKey: ledger.Next(seen, stored == nil).String()}
+	ledger = ledger.Next(seen, stored == nil)
+	data := map[string]string{ledgerKey: ledger.String()}
+	if contested := l.site(stored).Contested(ledger).String(); contested != "" {
+		data[siteKey] = contested
+	}
 	client := cfg.Client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	switch {
 	case stored == nil:
@@ -138,11 +142,14 @@ func (g *gateways) whole(ctx context.Context) bool {
 	return g.cfg.AwaitGateway(now) != nil
 }
 
-// granted tells whether an Ingress has what it claims, and tells it if not.
+// granted tells whether an Ingress has what it claims, and tells it if not. It also tells one whose rule is granted
+// without the site's own names.
 func (b *builder) granted(ing *networkingv1.Ingress, c hosts.Claim) bool {
 	err := b.holders.Refused(c)
 	if err != nil {
 		b.problem(ing, err.Error())
+	} else if reserved := b.holders.Reserved(c); reserved != nil && !c.Certificate {
+		b.problem(ing, reserved.Error())
 	}
 	return err == nil
 }
@@ -212,4 +219,6 @@ func (t *table) shutFor(host string) map[hosts.Claim]bool {
 }
 
 // shows tells whether the certificate under a key of certs may be shown for a name.
-func (t *table) shows(key, name string) bool { return !t.shutFor(name)[t.shown[key]] }
+func (t *table) shows(key, name string) bool {
+	return !t.shutFor(name)[t.shown[key]] && !t.barredAt(name)[t.shown[key].Namespace]
+}

@@ -73,6 +73,9 @@ type Config struct {
 	// SiteAddresses stand in the status of Ingresses in place of the peers', if there are any. Changed tells that it
 	// answers anew. It may be nil.
 	SiteAddresses func() []netip.Addr
+	// SiteNames are the site's own host names and addresses, in lower case. No namespace that was given to users is served
+	// at them. It is called for each table. nil: nothing is reserved.
+	SiteNames func() ([]string, error)
 	// BalancerClass is the load balancer's that gives each Gateway an address of its own; "": they all have the peers'.
 	BalancerClass string
 	// Hidden says that a node cannot be dialled from outside (NAT, a firewall). nil means that all can.

@@ -17,22 +17,25 @@ import (
 	"github.com/rundigitalplatform/rookery/sharing"
 )
 
-// The ledger of hosts is one key of a ConfigMap in kube-system.
-const ledgerName, ledgerKey = "rookery-hosts", "hosts"
+// The ledger of hosts is one key of a ConfigMap in kube-system. Another has what is remembered of the site.
+const ledgerName, ledgerKey, siteKey = "rookery-hosts", "hosts", "site"
 
 // hostLedger follows the ledger of hosts and the Namespaces that say who shares. The zero value follows nothing yet.
 // It is for one goroutine.
 type hostLedger struct {
 	informer cache.SharedIndexInformer
 	shares   sharing.Rule
+	current  siteReader
 }
 
-// follow keeps the ledger until ctx ends, and calls changed when it or a Namespace changes. It may be called again,
+// follow keeps the ledger until ctx ends, and calls changed when it, a Namespace or the site changes. It may be called again,
 // and has to be after an error: until it returns nil, a ledger that is not read yet looks like none.
 func (l *hostLedger) follow(ctx context.Context, cfg Config, changed func()) error {
 	if l.informer == nil {
 		namespaces, each := cfg.Informers.Core().V1().Namespaces(), follow.Each(func(any) { changed() })
 		handlers := follow.Handlers{namespaces.Informer(): each}
+		l.current = siteReader{informers: cfg.Informers, names: cfg.SiteNames, logger: cfg.Logger}
+		l.current.watch(handlers, changed)
 		cfg.StartInformers()
 		unwatch, err := follow.Watch(ctx, cfg.Logger, handlers)
 		context.AfterFunc(ctx, unwatch)
@@ -68,12 +71,19 @@ func (l *hostLedger) read() (hosts.Ledger, *corev1.ConfigMap, error) {
 	return ledger, stored, err
 }
 
-// recorded are the holders by the ledger as it is stored; nil, which grants everything, if there is none. Whoever
-// hands out a certificate asks their Certify.
+// site is the site as it is now, with what the ledger's ConfigMap, which may be nil, remembers of it.
+func (l *hostLedger) site(stored *corev1.ConfigMap) hosts.Site {
+	if stored == nil {
+		return l.current.read()
+	}
+	return l.current.read().With(stored.Data[siteKey])
+}
+
+// recorded are the holders by the ledger as it is stored. Whoever hands out a certificate asks their Certify.
 func (l *hostLedger) recorded() *hosts.Holders {
 	ledger, stored, _ := l.read() // the leader drops lines that cannot be read, and logs it
 	if stored == nil {
-		return nil
+		return l.site(nil).Unrecorded(l.shares)
 	}
-	return hosts.Decide(ledger, l.shares)
+	return l.site(stored).Decide(ledger, l.shares)
 }

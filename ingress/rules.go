@@ -23,6 +23,9 @@ import (
 func (b *builder) addRules(all gateway.Result) {
 	for port, d := range all.Doors {
 		b.table.doors[port] = newDoor(d)
+		for _, l := range b.table.doors[port].listeners {
+			l.holders, l.behindDoor = b.holders, true
+		}
 	}
 	for _, g := range all.Gateways {
 		if g.Service != "" {

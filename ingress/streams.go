@@ -30,7 +30,7 @@ func (b *builder) addStream(to *site, rule gateway.Rule, host string) {
 // stream is that for a name; nil: the connection is one with HTTP.
 func (t *table) stream(name string) *stream {
 	for s := range t.of(name) {
-		if s.stream != nil && t.shutFor(name)[s.stream.claim] {
+		if s.stream != nil && (t.shutFor(name)[s.stream.claim] || t.barredAt(name)[s.stream.claim.Namespace]) {
 			return nil
 		}
 		if s.stream != nil || len(s.routes) > 0 || s.fallback != nil {

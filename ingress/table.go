@@ -26,6 +26,8 @@ type table struct {
 	trusts          map[string]bool  // the keys of BackendTLSPolicies that backends have
 	doors           map[uint16]*door // of Gateways with addresses of their own, by the peers' port
 	raw             bool             // of a listener behind a door: it is for connections of TLSRoutes
+	behindDoor      bool             // it is such a listener's, raw or not
+	holders         *hosts.Holders   // who is barred from the site's own names; may be nil
 }
 
 func newTable() *table {
@@ -153,22 +155,23 @@ func (t *table) match(host string, a ask) (r *route, tls bool) {
 func (t *table) first(host string, a ask) (_ *route, tls bool) {
 	var fallback *route
 	var shut map[hosts.Claim]bool // of the narrowest site
-	narrowest := true
+	narrowest, barred := true, t.barredAt(host)
+	counts := func(c hosts.Claim) bool { return (shut == nil || !shut[c]) && !barred[c.Namespace] }
 	for s := range t.of(host) {
 		if narrowest {
 			shut, narrowest = s.shut, false
 		}
-		tls = tls || s.tls && (shut == nil || !shut[s.secured])
+		tls = tls || s.tls && counts(s.secured)
 		for _, r := range s.routes {
-			if r.matches(a) && (shut == nil || !shut[r.claim]) {
+			if r.matches(a) && counts(r.claim) {
 				return r, tls
 			}
 		}
-		if fallback == nil && s.fallback != nil && !shut[s.fallback.claim] {
+		if fallback == nil && s.fallback != nil && counts(s.fallback.claim) {
 			fallback = s.fallback
 		}
 	}
-	if fallback == nil && t.fallback != nil && !shut[t.fallback.claim] {
+	if fallback == nil && t.fallback != nil && counts(t.fallback.claim) {
 		fallback = t.fallback
 	}
 	return fallback, tls

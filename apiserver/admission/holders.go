@@ -23,7 +23,8 @@ import (
 	"github.com/rundigitalplatform/rookery/sharing"
 )
 
-// holdersName refuses a Service or an Ingress that takes an address, a port or a name on the LAN from another namespace.
+// holdersName refuses a Service or an Ingress that takes an address, a port or a name on the LAN from another namespace,
+// or one of the site's own names.
 // It looks only at what a write adds, so the first holder is the one who is stored, and what is shared already stays so.
 const holdersName = "FirstHolder"
 
@@ -43,6 +44,8 @@ type Site struct {
 	IngressAnnotation string
 	// TakenHosts says, for a person, which hosts of an Ingress other namespaces hold. nil: that is not asked.
 	TakenHosts func(context.Context, kubernetes.Interface, *networkingv1.Ingress) ([]string, error)
+	// Names are the site's own host names and addresses, in lower case. It is called concurrently. nil: there are none.
+	Names func() ([]string, error)
 	// LANZone is the DNS zone in which the LAN finds Services and Ingresses; "": there is none.
 	LANZone string
 }
@@ -69,6 +72,9 @@ func (p *holders) Validate(ctx context.Context, a admission.Attributes, _ admiss
 	}
 	if a.GetSubresource() != "" {
 		return nil
+	}
+	if err := p.cfg.validateSiteNames(ctx, a); err != nil {
+		return err
 	}
 	switch obj := a.GetObject().(type) {
 	case *core.Service:

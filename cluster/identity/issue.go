@@ -132,10 +132,14 @@ func (a *authority) signPeer(name string, pub crypto.PublicKey, s Settings, addr
 	return a.sign(&x509.Certificate{
 		Subject:     pkix.Name{CommonName: PeerUserPrefix + name, Organization: []string{PeerOrganization}},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		DNSNames: []string{name, PeerDNSName(name), "localhost", "kubernetes", "kubernetes.default",
-			"kubernetes.default.svc", "kubernetes.default.svc." + s.Domain},
+		DNSNames:    append([]string{name, PeerDNSName(name)}, s.APINames()...),
 		IPAddresses: ips,
 	}, pub, peerLife)
+}
+
+// APINames are the names of the API that every peer's certificate has beside its own.
+func (s Settings) APINames() []string {
+	return []string{"localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc." + s.Domain}
 }
 
 // IssueServer makes a certificate with its key for a TLS server of the cluster, valid for

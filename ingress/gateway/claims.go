@@ -24,7 +24,7 @@ type Claims struct {
 	Shown map[string]hosts.Claim
 }
 
-// Refusal says that an object names a host of another namespace.
+// Refusal says that an object names a host of another namespace, or of the site.
 type Refusal struct {
 	Of  corev1.ObjectReference
 	Err error
@@ -39,18 +39,28 @@ func (r Rule) ClaimOn(host string) hosts.Claim {
 func (g *gateway) key() string { return g.Namespace + "/" + g.Name }
 
 // claim notes a claim, and returns why it is refused. Behind an address of its own a Gateway meets nobody and is
-// refused nothing, but it still holds its hosts, lest another namespace get certificates for them.
+// refused only the site's own names, but it still holds its hosts, lest another namespace get certificates for them.
 func (o Objects) claim(g *gateway, kind gw.Kind, by metav1.Object, host string, certificate bool) error {
 	c := hosts.Claim{Host: cmp.Or(strings.ToLower(host), hosts.Any), Namespace: by.GetNamespace(), Gateway: g.key(), Certificate: certificate}
 	if g.front == nil || hosts.Exact(c.Host) || certificate && c.Host != hosts.Any {
 		o.claims.Seen = append(o.claims.Seen, hosts.SeenIn(by.GetResourceVersion(), c))
 	}
 	err := o.Holders.Refused(c)
-	if err == nil || g.front != nil {
+	if g.front != nil {
+		err = nil
+	}
+	told := err
+	// A rule without a host is what a Gateway's own address is for.
+	if reserved := o.Holders.Reserved(c); reserved != nil && hosts.Exact(c.Host) {
+		err, told = reserved, reserved
+	} else if err == nil && !certificate && (g.front == nil || c.Host != hosts.Any) {
+		told = reserved
+	}
+	if told == nil {
 		return nil
 	}
 	of := corev1.ObjectReference{Kind: string(kind), APIVersion: gw.GroupVersion.String(), Namespace: by.GetNamespace(), Name: by.GetName(), UID: by.GetUID()}
-	o.claims.Refused = append(o.claims.Refused, Refusal{of, err})
+	o.claims.Refused = append(o.claims.Refused, Refusal{of, told})
 	return err
 }
 

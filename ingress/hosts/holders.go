@@ -9,14 +9,18 @@ import (
 	"github.com/rundigitalplatform/rookery/sharing"
 )
 
-// Holders say which claims of a ledger are granted. They are never changed. nil grants everything, as a cluster does
-// until it has a ledger.
+// Holders say which claims of a ledger are granted. They are never changed. nil grants everything.
 type Holders struct {
 	ledger  Ledger
 	shares  sharing.Rule
 	place   map[Claim]int
 	granted map[string][]Entry // by host, in the ledger's order
 	refused map[Claim]*Taken
+	// names are the site's own, and barred are the namespaces that do not get them.
+	names  []string
+	barred map[string]bool
+	// unrecorded: the cluster has no ledger yet.
+	unrecorded bool
 }
 
 // Taken is the error of a claim on what another namespace holds.
@@ -40,17 +44,19 @@ func (t *Taken) Error() string {
 var ErrPending = errors.New("the leader has not assigned the host to a namespace yet")
 
 // Decide grants each claim in turn that the holder of its host allows, or whose host has none.
-func Decide(l Ledger, shares sharing.Rule) *Holders {
-	h := &Holders{ledger: l, shares: shares, place: map[Claim]int{}, granted: map[string][]Entry{}, refused: map[Claim]*Taken{}}
-	for i, e := range l {
-		h.place[e.Claim] = i
+func Decide(l Ledger, shares sharing.Rule) *Holders { return Site{}.Decide(l, shares) }
+
+func (h *Holders) grant() {
+	for i, e := range h.ledger {
+		if h.place[e.Claim] = i; Exact(e.Host) && h.Reserved(e.Claim) != nil {
+			continue
+		}
 		if holder, held := h.holder(e.Host, e.Certificate); held && !h.allows(holder, e) {
 			h.refused[e.Claim] = &Taken{e.Claim, holder.Claim}
 		} else {
 			h.granted[e.Host] = append(h.granted[e.Host], e)
 		}
 	}
-	return h
 }
 
 // holder is the first who was granted the host itself, or else the narrowest wildcard above it. Claims for a
@@ -64,7 +70,7 @@ func (h *Holders) holder(host string, certificates bool) (Entry, bool) {
 	_, parent, _ := strings.Cut(host, ".")
 	for ; parent != ""; _, parent, _ = strings.Cut(parent, ".") {
 		for _, e := range h.granted["*."+parent] {
-			if !e.Certificate && e.covers(host) {
+			if !e.Certificate && e.covers(host) && !(h.barred[e.Namespace] && slices.Contains(h.names, host)) {
 				return e, true
 			}
 		}
@@ -128,10 +134,13 @@ func (h *Holders) entry(c Claim) (Entry, int) {
 	return Entry{Claim: c}, len(h.ledger)
 }
 
-// Refused returns a [*Taken] if the claim is not granted.
+// Refused says why a claim is not granted: a [*Taken], or that its host is the site's.
 func (h *Holders) Refused(c Claim) error {
 	if h == nil {
 		return nil
+	}
+	if err := h.Reserved(c); err != nil && Exact(c.Host) {
+		return err
 	}
 	if taken := h.refused[c]; taken != nil {
 		return taken
@@ -160,12 +169,16 @@ func (h *Holders) yields(holder Entry, wide Claim) bool {
 }
 
 // Certify says why a namespace may not have a certificate and its key for a host or a wildcard that it names in an
-// Ingress's spec.tls or a Gateway's listener: a [*Taken], or [ErrPending]. nil: it may.
+// Ingress's spec.tls or a Gateway's listener: a [*Taken], [ErrPending], or that it has a name of the site. nil: it may.
 func (h *Holders) Certify(namespace, host string) error {
 	if h == nil {
 		return nil
 	}
-	host, err := strings.ToLower(host), ErrPending
+	host = strings.ToLower(host)
+	if err := h.Reserved(Claim{Host: host, Namespace: namespace, Certificate: true}); err != nil || h.unrecorded {
+		return err
+	}
+	err := ErrPending
 	for _, e := range h.ledger {
 		if e.Certificate && e.Namespace == namespace && e.Host == host {
 			if err = h.certify(e.Claim); err == nil {

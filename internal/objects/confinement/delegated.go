@@ -16,18 +16,23 @@ import (
 // Delegated tells whether a namespace was given to users of its own: a binding in it lets a person run pods or write
 // Ingresses or routes. What such a namespace declares is not an administrator's word.
 //
-// Bindings of ServiceAccounts count only if the namespace is [Enforced]. Elsewhere they are those of an administrator's
-// own Sources and operators.
+// A ServiceAccount stands for a person if the namespace is [Enforced], or if it was given the role edit or admin by hand.
+// Other ServiceAccounts are those of an administrator's own Sources and operators.
 func (r RBAC) Delegated(namespace *corev1.Namespace) bool {
-	isUser := func(s rbacv1.Subject) bool {
-		return Enforced(namespace) || s.Kind != rbacv1.ServiceAccountKind && !strings.HasPrefix(s.Name, "system:serviceaccount")
-	}
 	return slices.ContainsFunc(r.RoleBindings, func(b *rbacv1.RoleBinding) bool {
-		if b.Namespace != namespace.Name || !slices.ContainsFunc(b.Subjects, isUser) {
+		if b.Namespace != namespace.Name || !Enforced(namespace) && !isForPeople(b) {
 			return false
 		}
 		rules := r.Rules(b.Namespace, b.RoleRef)
 		return rules.RunPods() || rules.route()
+	})
+}
+
+func isForPeople(b *rbacv1.RoleBinding) bool {
+	usual := b.RoleRef.Kind == "ClusterRole" && (b.RoleRef.Name == "edit" || b.RoleRef.Name == "admin")
+	return slices.ContainsFunc(b.Subjects, func(s rbacv1.Subject) bool {
+		account := s.Kind == rbacv1.ServiceAccountKind || strings.HasPrefix(s.Name, "system:serviceaccount")
+		return !account || usual && b.Labels["app.kubernetes.io/managed-by"] == ""
 	})
 }
 
