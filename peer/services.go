@@ -135,7 +135,7 @@ func (p *Peer) ingressConfig() (ingress.Config, error) {
 	cfg.Node, cfg.Informers, cfg.StartInformers = p.id.Name(), p.api.Informers(), p.api.StartInformers
 	cfg.Faults, cfg.Alive, cfg.Logger = &p.faults, p.live.Pods().Alive, p.log.With("component", "ingress")
 	cfg.Domain, cfg.Networks = p.id.Settings().Domain, p.id.Settings().Networks()
-	cfg.SiteAddresses, cfg.SiteNames = p.site.InUse, p.siteNames
+	cfg.SiteAddresses, cfg.SiteNames = p.site.InUse, func() ([]string, error) { return siteNames(p) }
 	cfg.AwaitGateway = func(ctx context.Context) error { return p.api.AwaitObject(ctx, gw.GroupName+"/gateways") }
 	cfg.Objects = func() (dynamic.Interface, error) {
 		return dynamic.NewForConfig(configFor(p.api, "ingress"))

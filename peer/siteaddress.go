@@ -73,7 +73,7 @@ func (p *Peer) siteConsoles() (all []netip.AddrPort) {
 func heldBySite(p *Peer) admission.Site {
 	held := p.roster.Site(p.cfg.DNS.LAN.Zone)
 	ofPeers := held.Peers
-	held.Names = p.siteNames
+	held.Names = func() ([]string, error) { return siteNames(p) }
 	held.Peers = func() ([]netip.AddrPort, error) {
 		all, err := ofPeers()
 		for _, addr := range p.site.Reserved() {

@@ -10,7 +10,7 @@ import (
 
 // siteNames are the names and addresses of the console, the peers and the API, which no namespace's user may serve.
 // A peer counts for as long as it is a member, whether it lives or not.
-func (p *Peer) siteNames() ([]string, error) {
+func siteNames(p *Peer) ([]string, error) {
 	records, err := p.registry.Peers()
 	if err != nil {
 		return nil, err
