@@ -41,7 +41,7 @@ var rooms = map[string][]string{
 	"drain":      {"placement", "volume"},                               // what leaves a node that is emptied
 	"scheduler":  {"volume", "rebalance", "placement"},                  // talks to the API as any client
 	"controller": {"drain", "delivery", "checkpoint", "volume", "fence", "rollout", "placement", "rebalance", "sharing"},
-	"compose":    {"checkpoint", "rollout", "volume"},              // a client of the API, never in the daemon
+	"compose":    {"checkpoint", "placement", "rollout", "volume"}, // a client of the API, never in the daemon
 	"delivery":   {"prefetch", "compose", "checkpoint", "rollout"}, // follows Sources, in a program apart from the daemon
 	"prefetch":   {"compose", "placement"},                         // images of pods to come; of compose, only the peers' routes
 	"backup":     {},                                               // the file that a cluster is saved in
@@ -83,6 +83,8 @@ var annexes = map[string][]string{
 	"internal/cluster/siteconfig": {"keyring", "raftstore"},                                                    // stores the site's settings
 	"internal/compose/folders":    {"cluster", "follow", "runtime", "internal/apiserver/reply"},                // follows claims; a mount may ask any peer
 	"internal/copies/mounts":      {"internal/apiserver/reply"},                                                // serves the files of volumes
+
+	"internal/placement/successor": {"volume"}, // a pod can start only where its volumes are
 
 	"internal/operation/executor": {"volume"},              // writes its orders
 	"internal/operation/runner":   {"raftstore", "volume"}, // stores records, and calls the executor

@@ -60,6 +60,7 @@ type cluster struct {
 	usage   *usage
 	answers atomic.Pointer[rollout.Answers] // of whatever version is new; nil: none
 	copies  controller.Copies
+	fetch   func(context.Context, string, *corev1.Pod) error // may be nil
 
 	autoscaleEvery time.Duration // 0: the default
 }
@@ -155,7 +156,7 @@ func (c *cluster) term() (stop func()) {
 		err := controller.Run(ctx, controller.Config{
 			ClientConfig: c.server.ClientConfig, Informers: c.server.Informers(), StartInformers: c.server.StartInformers,
 			Members: c.members, RootCA: authority, Tokens: authentication.FixedKeys(c.key).Generator(serviceaccount.LegacyIssuer), CAFile: c.ca.cert, CAKeyFile: c.ca.key, Logger: c.logger, Answers: c.allAnswers,
-			Autoscale: c.autoscaleEvery, Copies: c.copies, Kinds: c.server,
+			Autoscale: c.autoscaleEvery, Copies: c.copies, Kinds: c.server, FetchImages: c.fetch,
 		})
 		if err != nil {
 			c.t.Errorf("controllers: %v", err)

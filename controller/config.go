@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/rest"
@@ -120,6 +121,9 @@ type Config struct {
 	// Answers are those that Ingresses gave while versions are tried, by NAMESPACE/NAME of the new ReplicaSet. It asks all
 	// peers, and leaves out those that do not answer soon. nil: nobody counts them.
 	Answers func(context.Context) map[string]rollout.Answers
+	// FetchImages has a peer get the images of a pod, if possible that of its nodeName, and keep them for a workload. It
+	// skips containers without an image. nil: no update waits for its images.
+	FetchImages func(ctx context.Context, workload string, pod *corev1.Pod) error
 	// Kinds is required.
 	Kinds Kinds
 	// Definitions are created, and kept up to date. It may be empty.

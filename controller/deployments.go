@@ -18,17 +18,23 @@ import (
 	"k8s.io/kubernetes/pkg/controller/deployment"
 	"k8s.io/kubernetes/pkg/controller/deployment/util"
 
+	"github.com/rundigitalplatform/rookery/controller/internal/updatehold"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
 func runDeployment(ctx context.Context, e *env) error {
 	u := newUpdates(e)
-	c, err := deployment.NewDeploymentController(ctx, viewed{e.Apps().V1().Deployments(), u}, e.Apps().V1().ReplicaSets(),
+	cfg, err := e.holdConfig("replicaset-controller")
+	if err != nil {
+		return err
+	}
+	holder, lister := updatehold.Deployments(cfg, viewLister{u.deployments, u}, e.client)
+	c, err := deployment.NewDeploymentController(ctx, viewed{e.Apps().V1().Deployments(), lister}, e.Apps().V1().ReplicaSets(),
 		withoutLost(e), reporting{armingDeployments(e), u})
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	return e.runWorkers(ctx, c.Run, workers)
+	return e.runHolding(ctx, holder, c.Run)
 }
 
 // updates knows how the Deployments of this cluster are updated.
@@ -88,15 +94,15 @@ func (u updates) view(d *appsv1.Deployment) (*appsv1.Deployment, error) {
 	return rollout.View(d, sets, way), err
 }
 
-// viewed has Kubernetes' controller see Deployments by [rollout.View].
+// viewed has Kubernetes' controller read Deployments through a lister of ours.
 type viewed struct {
 	appsinformers.DeploymentInformer
-	updates
+	lister appslisters.DeploymentLister
 }
 
-func (v viewed) Lister() appslisters.DeploymentLister { return viewLister{v.deployments, v.updates} }
+func (v viewed) Lister() appslisters.DeploymentLister { return v.lister }
 
-// viewLister does so for one at a time. Lists are those of the informer: the controller looks for owners there.
+// viewLister gets each Deployment by [rollout.View]. Lists are those of the informer: the controller looks for owners there.
 type viewLister struct {
 	appslisters.DeploymentLister
 	updates

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -10,10 +11,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/placement/successor"
 	"github.com/rundigitalplatform/rookery/internal/rebalance/driver"
 	"github.com/rundigitalplatform/rookery/rebalance"
 )
@@ -35,7 +38,8 @@ func runRebalance(ctx context.Context, e *env) error {
 	r, core := &rebalancer{env: e}, e.Core().V1()
 	r.driver = &driver.Driver{
 		Leader: rebalance.NewLeader(e.cfg.RebalanceAfter), Creator: e.client, Writer: writer, Operations: e.cfg.Operations,
-		Facts: r.facts, Stored: r.stored, Timer: time.AfterFunc(never, w.wake), Log: e.logger,
+		Facts:  func() rebalance.Facts { return r.facts(ctx, writer) },
+		Stored: r.stored, Timer: time.AfterFunc(never, w.wake), Log: e.logger,
 		Events: events,
 	}
 	defer r.driver.Timer.Stop()
@@ -90,8 +94,15 @@ func cached[T any](informer cache.SharedIndexInformer) (all []*T) {
 	return all
 }
 
-func (r *rebalancer) facts() rebalance.Facts {
+func (r *rebalancer) facts(ctx context.Context, api kubernetes.Interface) rebalance.Facts {
 	return rebalance.Facts{
+		Lacks: func(pod *corev1.Pod) error {
+			missing, err := successor.Missing(ctx, api, successor.Needs(pod))
+			if missing != "" {
+				return errors.New(missing)
+			}
+			return err
+		},
 		Nodes: cached[corev1.Node](r.Core().V1().Nodes().Informer()), Pods: cached[corev1.Pod](r.Core().V1().Pods().Informer()),
 		Deployments: cached[appsv1.Deployment](deploymentsOf(r)), ReplicaSets: cached[appsv1.ReplicaSet](replicaSetsOf(r)),
 		StatefulSets: cached[appsv1.StatefulSet](statefulSetsOf(r)), Budgets: cached[policyv1.PodDisruptionBudget](budgetsOf(r)),

@@ -96,6 +96,11 @@ func (e *env) adminClient() (*kubernetes.Clientset, error) {
 	return client, nil
 }
 
+// asAccount is the client configuration of a service account in kube-system.
+func (c Config) asAccount(name string) *rest.Config {
+	return c.ClientConfig("system:serviceaccount:kube-system:"+name, "system:serviceaccounts", "system:serviceaccounts:kube-system")
+}
+
 // supervise keeps one controller alive until ctx ends.
 func supervise(ctx context.Context, cfg Config, c controller, began time.Time) {
 	logger := cfg.Logger.With("controller", c.name)
@@ -155,7 +160,7 @@ func live(ctx context.Context, cfg Config, c controller, logger *slog.Logger, be
 		cancel()
 		err = errors.Join(err, term.Close())
 	}()
-	config := cfg.ClientConfig("system:serviceaccount:kube-system:"+c.user, "system:serviceaccounts", "system:serviceaccounts:kube-system")
+	config := cfg.asAccount(c.user)
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return fmt.Errorf("make client: %w", err)

@@ -19,6 +19,8 @@ import (
 	"k8s.io/kubernetes/pkg/controller/statefulset"
 	"k8s.io/kubernetes/pkg/controller/tainteviction"
 	"k8s.io/kubernetes/pkg/controller/ttlafterfinished"
+
+	"github.com/rundigitalplatform/rookery/controller/internal/updatehold"
 )
 
 const (
@@ -73,18 +75,28 @@ func (e *env) runWorkers(ctx context.Context, run func(context.Context, int), wo
 }
 
 func runDaemonSet(ctx context.Context, e *env) error {
-	c, err := daemon.NewDaemonSetsController(ctx, e.Apps().V1().DaemonSets(), e.Apps().V1().ControllerRevisions(), e.Core().V1().Pods(),
-		e.Core().V1().Nodes(), withGates(e, e.client), flowcontrol.NewBackOff(time.Second, 15*time.Minute))
+	cfg, err := e.holdConfig("daemon-set-controller")
+	if err != nil {
+		return err
+	}
+	holder, sets, client := updatehold.DaemonSets(cfg, withGates(e, e.client))
+	c, err := daemon.NewDaemonSetsController(ctx, sets, e.Apps().V1().ControllerRevisions(), e.Core().V1().Pods(),
+		e.Core().V1().Nodes(), client, flowcontrol.NewBackOff(time.Second, 15*time.Minute))
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	return e.runWorkers(ctx, c.Run, workers)
+	return e.runHolding(ctx, holder, c.Run)
 }
 
 func runStatefulSet(ctx context.Context, e *env) error {
-	c := statefulset.NewStatefulSetController(ctx, e.Core().V1().Pods(), e.Apps().V1().StatefulSets(), e.Core().V1().PersistentVolumeClaims(),
+	cfg, err := e.holdConfig("statefulset-controller")
+	if err != nil {
+		return err
+	}
+	holder, sets := updatehold.StatefulSets(cfg)
+	c := statefulset.NewStatefulSetController(ctx, e.Core().V1().Pods(), sets, e.Core().V1().PersistentVolumeClaims(),
 		e.Apps().V1().ControllerRevisions(), withGates(e, armingStatefulSets(e)))
-	return e.runWorkers(ctx, c.Run, workers)
+	return e.runHolding(ctx, holder, c.Run)
 }
 
 func runJob(ctx context.Context, e *env) error {

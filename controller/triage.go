@@ -9,6 +9,7 @@ import (
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
+	"github.com/rundigitalplatform/rookery/internal/placement/successor"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -38,11 +39,16 @@ func (t triage) stranded(pod *corev1.Pod) bool {
 		slices.ContainsFunc(volumes, func(pv *corev1.PersistentVolume) bool { return volume.Home(pv) != "" })
 }
 
-// placeable tells whether another node suits a pod, and those of its volumes that are not replicated.
+// placeable tells whether another node suits a pod and those of its volumes that are not replicated, and has room for it.
 func (t triage) placeable(pod *corev1.Pod) bool {
 	volumes, _ := t.inherited(pod)
+	next := *pod
+	next.Spec.NodeName = ""
+	// The pods of its node go with it. Without a place there is no name, and the reason is of no use here.
+	others := slices.DeleteFunc(slices.Clone(t.pods), func(other *corev1.Pod) bool { return other.Spec.NodeName == pod.Spec.NodeName })
+	places, _ := successor.Site{Nodes: t.nodes, Pods: others}.Places(&next)
 	return slices.ContainsFunc(t.nodes, func(n *corev1.Node) bool {
-		return n.Name != pod.Spec.NodeName && placement.Suits(pod, n) == nil &&
+		return n.Name != pod.Spec.NodeName && slices.Contains(places, n.Name) && placement.Suits(pod, n) == nil &&
 			!slices.ContainsFunc(volumes, func(pv *corev1.PersistentVolume) bool {
 				return !isReplicated(pv) && storagehelpers.CheckNodeAffinity(pv, n.Labels) != nil
 			})

@@ -97,6 +97,8 @@ func (l *Leader) surge(c *cluster, s State, w *workload, old *corev1.Pod) Step {
 		return Step{}
 	case !l.took(a, "ready", max(settle, w.minReady)):
 		return Step{}
+	case pressure(c.nodes[a.To]) != nil:
+		return l.end(c, s, Skipped, fmt.Sprintf("%s %v", a.To, pressure(c.nodes[a.To])))
 	}
 	return l.evict(c, s, w, old)
 }
@@ -123,8 +125,11 @@ func (l *Leader) stop(c *cluster, s State, w *workload, old *corev1.Pod) Step {
 	if behind {
 		return Step{}
 	}
-	if err := placement.NewSite(c.Nodes, c.pods).Fits(old, a.To); err != nil {
-		return l.end(c, s, Skipped, fmt.Sprintf("%s %v", a.To, err))
+	if err := c.startsOn(placement.NewSite(c.Nodes, c.pods), old, a.To); err != nil {
+		return l.end(c, s, Skipped, err.Error())
+	}
+	if err := c.lacks(old); err != nil {
+		return l.end(c, s, Failed, "it was not stopped, since no successor could start: "+err.Error())
 	}
 	return l.evict(c, s, w, old)
 }

@@ -22,6 +22,9 @@ type Facts struct {
 	Budgets      []*policyv1.PodDisruptionBudget
 	Claims       []*corev1.PersistentVolumeClaim
 	Volumes      []*corev1.PersistentVolume
+	// Lacks says which Secret or ConfigMap of a running pod is gone, so that no successor could start. It is asked only
+	// just before the pod would be stopped. nil: none is.
+	Lacks func(*corev1.Pod) error
 }
 
 // cluster is the facts, indexed.

@@ -138,6 +138,9 @@ func (p *planner) move(pod *corev1.Pod, to string) (Move, error) {
 	for _, pv := range s.replicated {
 		m.Volumes = append(m.Volumes, pv.Name)
 	}
+	if err := pressure(p.nodes[to]); err != nil {
+		return m, passing(fmt.Sprintf("%s %v", to, err))
+	}
 	// A successor that cannot get its image is taken back at no cost. A pod that has stopped cannot be.
 	if image, never := missingImage(pod, p.nodes[to]); never || image != "" && m.Stops != "" {
 		return m, passing(fmt.Sprintf("%s does not have the image %s yet", to, image))

@@ -51,6 +51,7 @@ func (l *Leader) Begun(r *Return) {
 // nextReturn is nil unless one may begin now, for which the leader has to be free. away: some volume is to return.
 func (l *Leader) nextReturn(c *cluster, free bool) (next *Return, away bool) {
 	var due []*Return
+	var moving []*corev1.Pod
 	for _, claim := range c.Claims {
 		pv, to := c.volume(claim.Spec.VolumeName), folderPeer(claim)
 		node := l.nodes[to]
@@ -77,7 +78,7 @@ func (l *Leader) nextReturn(c *cluster, free bool) (next *Return, away bool) {
 			continue
 		}
 		if free && next == nil {
-			next = r
+			next, moving = r, pods
 		}
 	}
 	if next != nil {
@@ -86,6 +87,9 @@ func (l *Leader) nextReturn(c *cluster, free bool) (next *Return, away bool) {
 			returns[key] = attempts{returns[key].begun, l.now.Add(returnPause)}
 		}
 		l.reached(l.now.Add(time.Second)) // for the others, if this one is refused
+		if c.lacks(moving...) != nil {
+			return nil, away
+		}
 	}
 	return next, away
 }
@@ -147,8 +151,7 @@ func (l *Leader) podsMayReturn(c *cluster, pods []*corev1.Pod, to string) bool {
 		if fixed(pod, w) != "" {
 			return false
 		}
-		image, _ := missingImage(pod, c.nodes[to])
-		may = l.isCalm(pod) && l.inWindow(w) && image == "" && c.busy(pod, w) == "" && site.Fits(pod, to) == nil && may
+		may = l.isCalm(pod) && l.inWindow(w) && c.busy(pod, w) == "" && c.startsOn(site, pod, to) == nil && may
 		site.Move(pod, to)
 	}
 	return may

@@ -22,6 +22,9 @@ func (u *update) failure() string {
 	if !u.Way.Undo {
 		return ""
 	}
+	if held := health.HoldOf(u.Deployment); held.Reason != "" && timedOut(u.Deployment) {
+		return withObstacle(notReady(u.Deployment), held.Why)
+	}
 	pods := living(u.Pods(u.next))
 	if why := anyBroken(pods); why != "" {
 		return why

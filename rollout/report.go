@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	util "k8s.io/kubectl/pkg/util/deployment"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 )
 
 // stalled is the condition from which kstatus, the library of Helm and Flux, takes why an object has failed.
@@ -27,6 +29,9 @@ func Report(d *appsv1.Deployment, sets []*appsv1.ReplicaSet, w Way, status appsv
 	r := report{d: d, status: *status.DeepCopy()}
 	r.remove(stalled)
 	r.restartDeadline()
+	if health.HoldOf(d).Reason != "" {
+		r.available()
+	}
 	if !w.planned() {
 		return r.status
 	}
@@ -46,11 +51,15 @@ func Report(d *appsv1.Deployment, sets []*appsv1.ReplicaSet, w Way, status appsv
 		}
 		r.progress(corev1.ConditionTrue, reason, Describe(m, w))
 	}
-	// The view's maxUnavailable is negative.
-	if _, unavailable := limits(d); r.status.AvailableReplicas >= replicas(d)-unavailable {
+	r.available()
+	return r.status
+}
+
+// available corrects what Kubernetes has concluded from the negative maxUnavailable of a step, or of a held update.
+func (r *report) available() {
+	if _, unavailable := limits(r.d); r.status.AvailableReplicas >= replicas(r.d)-unavailable {
 		r.set(appsv1.DeploymentAvailable, corev1.ConditionTrue, reasonAvailable, "Deployment has minimum availability.")
 	}
-	return r.status
 }
 
 // TakenBack is what a Deployment's status says of a version that was taken back; "": none was.

@@ -3,6 +3,7 @@ package deploy
 import (
 	"slices"
 
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -27,6 +28,8 @@ type change struct {
 	planned, running *workload
 	// newPods: the workload gets another template.
 	newPods bool
+	// admitted is a pod of that template as a dry run has returned it, or nil.
+	admitted *v1.Pod
 }
 
 func (c *change) key() key { return keyOf(c.want) }

@@ -108,6 +108,13 @@ func placeMessage(pod *v1.Pod, message string) string {
 
 // updateObstacle is why a workload still has old pods. A rolling update goes on only when the new ones are ready.
 func updateObstacle(w *workload) obstacle {
+	switch held := w.view.Held(); held.Reason {
+	case "":
+	case health.PullingImage:
+		return obstacle{text: held.Why}
+	default:
+		return obstacle{text: "its update is held, and the previous version runs: " + held.Why, patience: errorPatience}
+	}
 	for _, c := range w.currentContainers() {
 		err := c.failure()
 		if c.State == Restarting {

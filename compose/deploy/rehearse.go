@@ -148,7 +148,10 @@ func (u *upgrade) tryPod(ctx context.Context, c *change) error {
 			pod.Spec.Volumes[i].VolumeSource = claimref.Source(v.Name)
 		}
 	}
-	_, err := u.api.CoreV1().Pods(u.Namespace).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	admitted, err := u.api.CoreV1().Pods(u.Namespace).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	if err == nil {
+		c.admitted = admitted
+	}
 	// All of these are Forbidden, and differ only in their messages.
 	switch message := messageOf(err); {
 	case strings.Contains(message, "cannot create resource"): // the user may not, but the controller may

@@ -70,6 +70,9 @@ func (p *Project) Up(ctx context.Context, model *types.Project, o UpOptions) err
 		if len(o.Services) > 0 {
 			services = o.Services
 		}
+		if err := u.refuseImpossible(ctx); err != nil {
+			return err
+		}
 		if err := u.removeAnonymous(ctx, services); err != nil {
 			return err
 		}
@@ -85,6 +88,9 @@ func (p *Project) Up(ctx context.Context, model *types.Project, o UpOptions) err
 // commit writes what was rehearsed, behind a checkpoint.
 func (u *upgrade) commit(ctx context.Context) error {
 	if err := settle(u.changes, u.recreates); err != nil {
+		return err
+	}
+	if err := u.refuseImpossible(ctx); err != nil {
 		return err
 	}
 	u.tellNotes()

@@ -31,7 +31,8 @@ func (p *pass) unblockAll(ctx context.Context, objects []*object) error {
 // unblock deletes the pods of a StatefulSet that have another template and are not ready. Its controller waits for
 // them to become ready before it replaces them, which those of a broken template never do.
 func (p *pass) unblock(ctx context.Context, live *object) error {
-	if kindOf(live) != kindStatefulSet || text(live, "spec", "updateStrategy", "type") == "OnDelete" {
+	if kindOf(live) != kindStatefulSet || text(live, "spec", "updateStrategy", "type") == "OnDelete" ||
+		condition(live, health.UpdateHeld) != nil { // which wants its previous pods
 		return nil
 	}
 	_, pods, err := p.podsOf(ctx, live)

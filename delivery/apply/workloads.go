@@ -85,6 +85,9 @@ func (p *pass) judgeDeployment(ctx context.Context, live *object) (verdict, erro
 	if why := rollout.TakenBack(d.Status); why != "" {
 		return verdict{grade: v.grade, why: why}, nil
 	}
+	if held := heldVerdict(live); held.why != "" {
+		return verdict{grade: max(v.grade, waiting), why: held.why}, nil
+	}
 	if why := health.WorkloadOf(d).Refused; why != "" {
 		return verdict{grade: max(v.grade, waiting), why: why}, nil
 	}
@@ -103,6 +106,14 @@ func (p *pass) judgeDeployment(ctx context.Context, live *object) (verdict, erro
 		v = verdict{}
 	}
 	return p.withPods(v, pods), err
+}
+
+// heldVerdict is about a workload whose update is held, and zero for any other.
+func heldVerdict(live *object) verdict {
+	if c := condition(live, health.UpdateHeld); c != nil {
+		return verdict{grade: waiting, why: "its update is held: " + text(c, "message")}
+	}
+	return verdict{}
 }
 
 func countDone(pods []*corev1.Pod) int { return len(filter(pods, podoptions.Done)) }
@@ -129,6 +140,9 @@ func (p *pass) judgeSet(ctx context.Context, live *object) (verdict, error) {
 	v := computed(live)
 	if !isObserved(live) {
 		return v, nil
+	}
+	if held := heldVerdict(live); held.why != "" {
+		return held, nil
 	}
 	if update := p.source.Status.Update; update != nil && update.Phase == delivery.Recovering {
 		if err := p.unblock(ctx, live); err != nil {

@@ -196,24 +196,9 @@ func (l *leader) fetch(ctx context.Context, clients Clients, o *object, wanted [
 	if last := l.fetched[w]; last.digests == digests.String() && (last.err == nil || time.Since(last.at) < retryFetch) {
 		return last.err
 	}
-	secrets, err := pullSecrets(ctx, clients.Typed, pod)
+	nodes, err := prepare(ctx, clients, &coming, pod)
 	if err != nil {
 		return err
-	}
-	for _, s := range secrets {
-		if old := s.Data[corev1.DockerConfigKey]; s.Type == corev1.SecretTypeDockercfg {
-			coming.Logins = append(coming.Logins, fmt.Appendf(nil, `{"auths":%s}`, old))
-		} else {
-			coming.Logins = append(coming.Logins, s.Data[corev1.DockerConfigJsonKey])
-		}
-	}
-	list, err := clients.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return fmt.Errorf("list the peers: %w", err)
-	}
-	var nodes []*corev1.Node
-	for i := range list.Items {
-		nodes = append(nodes, &list.Items[i])
 	}
 	err = prefetch.Images(ctx, l.Site, nodes, facts.Keep{For: w.String(), Revision: digests.String()}, []prefetch.Pod{coming})
 	l.fetched[w] = fetch{digests.String(), time.Now(), err}

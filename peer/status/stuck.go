@@ -131,7 +131,7 @@ func (c comparison) trouble(pod *corev1.Pod) (_ obstacle, patience time.Duration
 	case c.pinnedAway(pod) != "":
 		return obstacle{why: c.pinnedAway(pod)}, settleTime
 	case pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName):
-		return obstacle{why: "its peer " + pod.Spec.NodeName + " does not answer"}, settleTime
+		return obstacle{why: "its peer " + pod.Spec.NodeName + " does not answer" + c.noRoomFor(pod)}, settleTime
 	case !ready && obstacleOf(pod).why != "":
 		return obstacleOf(pod), settleTime
 	case restarting(pod, c.Now) != "":

@@ -74,7 +74,7 @@ func (c comparison) workloads(sets []workload) (all []admin.Problem) {
 			if p.Cure.Action != admin.CureUncordon { // then no update is to blame
 				p.Cure = cmp.Or(c.updateCure(w), p.Cure)
 			}
-			p = c.about(w.Kind, w.Object, p)
+			p = c.about(w.Kind, w.Object, c.surgeAdvice(w, p))
 			if p.Cure.Action == admin.CureUndo {
 				p.Do += ". To undo the update: " + command("rollout undo "+strings.ToLower(w.Kind), w.Object)
 			}
@@ -96,6 +96,9 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 	})))
 	if !w.updating() && ready >= w.Wanted && slices.ContainsFunc(pods, podoptions.Done) {
 		w.Failure = "" // its progress deadline passes, because they are never available
+	}
+	if w.Held().Reason != "" {
+		w.Failure = "" // the hold is a problem of its own, with the reason
 	}
 	count := fmt.Sprintf("has %d of %d pods ready", min(ready, w.Wanted), w.Wanted)
 	p, stuck := c.stuck(pods)

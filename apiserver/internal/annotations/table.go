@@ -73,6 +73,7 @@ func userKeys() []key {
 		annotation("rookery.io/update", "Deployment"),
 		annotation("rookery.io/undo", "Deployment", "StatefulSet").oneOf("auto"),
 		annotation("rookery.io/checkpoints", "Deployment", "StatefulSet", "DaemonSet", "Job").oneOf("on", "off"),
+		annotation("rookery.io/update-check", "Deployment", "StatefulSet", "DaemonSet").oneOf("on", "off"),
 		annotation("rookery.io/undo-with", "Pod"),
 		label("rookery.io/version", "Service").oneOf("new", "stable").copied("Endpoints", "EndpointSlice"),
 		annotation(rebalance, "Deployment", "StatefulSet", "Pod").oneOf("on", "off"),
