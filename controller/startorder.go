@@ -16,6 +16,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
 )
 
 // A held pod looks at the pods every orderPoll, and lists the workloads every orderRelist. Only the leader has
@@ -78,17 +79,9 @@ func (o StartOrder) workloads(ctx context.Context, namespace string) (s dependen
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return s, fmt.Errorf("list the workloads of %s: %w", namespace, err)
 	}
-	s.deployments, s.sets = pointersTo(deployments.Items), pointersTo(sets.Items)
-	s.daemonSets, s.jobs = pointersTo(daemonSets.Items), pointersTo(jobs.Items)
+	s.deployments, s.sets = pointers.To(deployments.Items), pointers.To(sets.Items)
+	s.daemonSets, s.jobs = pointers.To(daemonSets.Items), pointers.To(jobs.Items)
 	return s, nil
-}
-
-func pointersTo[T any](items []T) []*T {
-	all := make([]*T, len(items))
-	for i := range items {
-		all[i] = &items[i]
-	}
-	return all
 }
 
 // observe fills in the members and the pods. Those of this peer get the status that its agent has now.

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
 	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -68,7 +69,7 @@ type group struct {
 
 // groups returns those on the drained nodes that have pods, all of which are to be evicted.
 func (s Scope) groups(state State, evicted []types.UID) (all []group) {
-	for _, pv := range pointers(state.Volumes) {
+	for _, pv := range pointers.To(state.Volumes) {
 		if !s.Has(pv) || volume.Kind(pv) != volume.KindReplicated {
 			continue
 		}
@@ -118,7 +119,7 @@ func (s Scope) takers(g group, state State) (names []string) {
 	if !slices.ContainsFunc(state.Nodes, func(n v1.Node) bool { return n.Name == home && isReady(n) }) {
 		return nil
 	}
-	site, pvs := state.site(home), pointers(state.Volumes)
+	site, pvs := state.site(home), pointers.To(state.Volumes)
 	for _, node := range state.Nodes {
 		unfit := func(pod *v1.Pod) bool { return site.Fits(pod, node.Name) != nil || LocalVolumeOf(pod, pvs) != nil }
 		refuses := func(pv *v1.PersistentVolume) bool {

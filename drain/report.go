@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	typedresource "k8s.io/client-go/kubernetes/typed/resource/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -81,7 +82,7 @@ func ReadWith(ctx context.Context, api kubernetes.Interface, node *v1.Node, requ
 	state := State{Nodes: nodes.Items, Pods: pods.Items, Volumes: volumes.Items}
 	var unread error // who may drain need not be allowed to see devices
 	if request == nil && devices != nil {
-		state.Devices, unread = devices(ctx, api.ResourceV1(), pointers(state.Pods))
+		state.Devices, unread = devices(ctx, api.ResourceV1(), pointers.To(state.Pods))
 	}
 	r, err := Look(node, request, state, budgets.Items)
 	if unread != nil {
@@ -107,7 +108,7 @@ func Look(node *v1.Node, request *Request, state State, budgets []policyv1.PodDi
 	} else {
 		r.Since, r.Gone = request.Since, len(request.Pods)
 	}
-	for _, pod := range pointers(state.Pods) {
+	for _, pod := range pointers.To(state.Pods) {
 		if pod.Spec.NodeName != node.Name {
 			continue
 		}
@@ -193,7 +194,7 @@ func foresee(pod *v1.Pod, site *placement.Site, pvs []v1.PersistentVolume, budge
 	if metav1.GetControllerOf(pod) == nil {
 		return held, false
 	}
-	if pv := LocalVolumeOf(pod, pointers(pvs)); pv != nil {
+	if pv := LocalVolumeOf(pod, pointers.To(pvs)); pv != nil {
 		return strings.TrimSuffix(fmt.Sprintf("claim %s is local, so its replacement waits until %s is uncordoned; %s",
 			pv.Spec.ClaimRef.Name, volume.Home(pv), held), "; "), true
 	}
@@ -222,11 +223,4 @@ func hindrance(pod *v1.Pod, node *v1.Node, request *Request) string {
 		return node.Name + " is not Ready, so it cannot confirm that the pod has stopped"
 	}
 	return ""
-}
-
-func pointers[T any](items []T) (all []*T) {
-	for i := range items {
-		all = append(all, &items[i])
-	}
-	return all
 }

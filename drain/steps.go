@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/operation"
@@ -116,7 +117,7 @@ func (s steps) advance(ctx context.Context, run *executor.Run) error {
 // the others wait.
 func (s steps) claims(run *executor.Run, request *Request, state State) (free []string, locked map[types.UID]string) {
 	locked = map[types.UID]string{}
-	for _, pv := range pointers(state.Volumes) {
+	for _, pv := range pointers.To(state.Volumes) {
 		ref := pv.Spec.ClaimRef
 		if ref == nil || volume.Kind(pv) != volume.KindReplicated || volume.Home(pv) != s.Name {
 			continue
@@ -126,7 +127,7 @@ func (s steps) claims(run *executor.Run, request *Request, state State) (free []
 			free = append(free, ref.Namespace+"/"+ref.Name)
 			continue
 		}
-		for _, pod := range pointers(state.Pods) {
+		for _, pod := range pointers.To(state.Pods) {
 			if slices.Contains(request.Pods, pod.UID) && claimref.Uses(pod, ref.Namespace, ref.Name) {
 				locked[pod.UID] = max(locked[pod.UID], refusalOf(busy))
 			}
@@ -139,7 +140,7 @@ func (s steps) claims(run *executor.Run, request *Request, state State) (free []
 // vacate adds to refused the pods, and the volumes without any, whose live folders have open files.
 func (s steps) vacate(ctx context.Context, run *executor.Run, request *Request, state State, refused map[types.UID]string) {
 	groups := s.scope.groups(state, unhindered(request.Pods, refused))
-	for _, pv := range pointers(state.Volumes) {
+	for _, pv := range pointers.To(state.Volumes) {
 		if s.scope.Has(pv) && volume.Kind(pv) == volume.KindReplicated && len(usersAtHome(pv, state.Pods)) == 0 {
 			groups = append(groups, group{volumes: []*v1.PersistentVolume{pv}})
 		}

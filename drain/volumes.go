@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -34,7 +35,7 @@ type State struct {
 
 // site is what is left without a node.
 func (s State) site(without string) *placement.Site {
-	return placement.NewSite(pointers(s.Nodes), pointers(s.Pods)).WithDevices(s.Devices).Without(without)
+	return placement.NewSite(pointers.To(s.Nodes), pointers.To(s.Pods)).WithDevices(s.Devices).Without(without)
 }
 
 // Outlook is what becomes of a volume or a pod on a drained node.

@@ -11,13 +11,8 @@ import (
 // pressure says of what a node is short, or returns nil. A pod that tolerates the taint would be evicted there again.
 // The error reads after the node's name.
 func pressure(node *corev1.Node) error {
-	for _, c := range node.Status.Conditions {
-		switch c.Type {
-		case corev1.NodeMemoryPressure, corev1.NodeDiskPressure, corev1.NodePIDPressure:
-			if c.Status == corev1.ConditionTrue {
-				return fmt.Errorf("has %s", c.Type)
-			}
-		}
+	if short := placement.Pressure(node); short != "" {
+		return fmt.Errorf("has %s", short)
 	}
 	return nil
 }

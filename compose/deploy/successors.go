@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/internal/placement/successor"
 )
@@ -84,7 +85,7 @@ func (s *succession) readSite(ctx context.Context) error {
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	s.site = successor.Site{Nodes: pointers(nodes.Items), Pods: pointers(pods.Items), Volumes: pointers(volumes.Items)}
+	s.site = successor.Site{Nodes: pointers.To(nodes.Items), Pods: pointers.To(pods.Items), Volumes: pointers.To(volumes.Items)}
 	for _, w := range s.leaving {
 		s.site = s.site.Without(w.pods...)
 	}
@@ -92,13 +93,6 @@ func (s *succession) readSite(ctx context.Context) error {
 		s.site = s.site.Without(c.running.pods...)
 	}
 	return nil
-}
-
-func pointers[T any](items []T) (all []*T) {
-	for i := range items {
-		all = append(all, &items[i])
-	}
-	return all
 }
 
 // obstacle says why the pod of a change could not start, with the cure, or returns "".

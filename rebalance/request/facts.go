@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
 	"github.com/rundigitalplatform/rookery/rebalance"
 )
 
@@ -27,17 +28,10 @@ func Facts(ctx context.Context, client kubernetes.Interface) (rebalance.Facts, e
 		return rebalance.Facts{}, fmt.Errorf("read the cluster's workloads: %w", err)
 	}
 	return rebalance.Facts{
-		Nodes: pointers(nodes.Items), Pods: pointers(pods.Items),
-		Claims: pointers(claims.Items), Volumes: pointers(volumes.Items),
-		Deployments: pointers(deployments.Items), ReplicaSets: pointers(sets.Items),
-		StatefulSets: pointers(stateful.Items),
-		Autoscalers:  pointers(autoscalers.Items), Budgets: pointers(budgets.Items),
+		Nodes: pointers.To(nodes.Items), Pods: pointers.To(pods.Items),
+		Claims: pointers.To(claims.Items), Volumes: pointers.To(volumes.Items),
+		Deployments: pointers.To(deployments.Items), ReplicaSets: pointers.To(sets.Items),
+		StatefulSets: pointers.To(stateful.Items),
+		Autoscalers:  pointers.To(autoscalers.Items), Budgets: pointers.To(budgets.Items),
 	}, nil
-}
-
-func pointers[T any](items []T) (all []*T) {
-	for i := range items {
-		all = append(all, &items[i])
-	}
-	return all
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -79,20 +80,13 @@ func (peer Peer) observe(ctx context.Context) (s observed, _ error) {
 	if err := errors.Join(err1, err2, err3, err4, err5, err6); err != nil {
 		return s, err
 	}
-	s = observed{self: peer.Name, sets: pointers(sets.Items), pods: pointers(pods.Items), volumes: volumes.Items}
+	s = observed{self: peer.Name, sets: pointers.To(sets.Items), pods: pointers.To(pods.Items), volumes: volumes.Items}
 	s.workloads = slices.Concat(workloadsOf(deployments.Items), workloadsOf(statefulSets.Items), workloadsOf(daemonSets.Items))
 	return s, nil
 }
 
-func pointers[T any](items []T) (all []*T) {
-	for i := range items {
-		all = append(all, &items[i])
-	}
-	return all
-}
-
 func workloadsOf[T any](items []T) (all []health.Workload) {
-	for _, item := range pointers(items) {
+	for _, item := range pointers.To(items) {
 		all = append(all, health.WorkloadOf(item))
 	}
 	return all

@@ -11,6 +11,8 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
 )
 
 // Delegated tells whether a namespace was given to users of its own: a binding in it lets a person run pods or write
@@ -58,13 +60,6 @@ func AskDelegated(ctx context.Context, client kubernetes.Interface, name string)
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return false, fmt.Errorf("read the roles of namespace %s: %w", name, err)
 	}
-	r := RBAC{Roles: pointers(roles.Items), ClusterRoles: pointers(clusterRoles.Items), RoleBindings: pointers(bindings.Items)}
+	r := RBAC{Roles: pointers.To(roles.Items), ClusterRoles: pointers.To(clusterRoles.Items), RoleBindings: pointers.To(bindings.Items)}
 	return r.Delegated(namespace), nil
-}
-
-func pointers[T any](items []T) (all []*T) {
-	for i := range items {
-		all = append(all, &items[i])
-	}
-	return all
 }
