@@ -27,6 +27,7 @@ var (
 		"controller/podgc.go":          "pods that have ended",
 		"node/writer.go":               "pods that have ended",
 		"node/devicewatch.go":          "a device is gone",
+		"node/successor.go":            "its machine is under pressure, whatever is locked",
 	}
 	lockless = map[string]string{
 		"volume/move/move.go":                 "released Go names",
