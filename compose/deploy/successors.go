@@ -54,13 +54,15 @@ func (c *change) starts() bool {
 	return c.planned != nil && (c.newPods || c.running != nil && c.running.view.Held().Reason != "")
 }
 
-// needed returns the changes that replace a ready service, and those with new pods on which these depend.
+// needed returns the changes that replace a ready service, also under another name, and those with new pods on which
+// these depend.
 func (s succession) needed() []*change {
 	var all, replacing []*workload
 	for _, c := range filter(s.changes, func(c *change) bool { return c.planned != nil }) {
 		all = append(all, c.planned)
 		served := func(w *workload) bool {
-			return w.kind != kindJob && w.runsAny(c.planned.serviceNames()) && slices.ContainsFunc(w.pods, health.Ready)
+			renamed := c.running == nil && slices.Contains(s.leaving, w) && isOrphan(w, s.model) // for all that one can tell
+			return w.kind != kindJob && (renamed || w.runsAny(c.planned.serviceNames())) && slices.ContainsFunc(w.pods, health.Ready)
 		}
 		if c.starts() && c.planned.Annotations[health.UpdateCheckAnnotation] != "off" && slices.ContainsFunc(s.before.workloads, served) {
 			replacing = append(replacing, c.planned)

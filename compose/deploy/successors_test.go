@@ -29,6 +29,9 @@ func TestAnImpossibleUpdateChangesNothing(t *testing.T) {
 		u.fails(err, "nothing was changed", c.service, c.why)
 		u.wantNoWrites()
 	}
+	const renamed = `{secrets: {key: {external: true}}, services: {renamed: {image: a, secrets: [key]}}}`
+	u.fails(u.up(renamed, UpOptions{RemoveOrphans: true}), "nothing was changed", "services.renamed", "Secret key does not exist")
+	u.wantNoWrites()
 	u.wantReplaced(before)
 }
 
