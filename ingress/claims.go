@@ -154,7 +154,7 @@ func (b *builder) granted(ing *networkingv1.Ingress, c hosts.Claim) bool {
 	return err == nil
 }
 
-// addDefault makes an Ingress's default backend that of all hosts without a rule, if none is yet. An Ingress that
+// addDefault makes an Ingress's default backend that of all hosts without a rule, after the older ones. An Ingress that
 // names its hosts is not told if another namespace has that: it has its default backend for its own hosts.
 func (b *builder) addDefault(ing *networkingv1.Ingress, fallback route) {
 	fallback.claim = claimOn(ing, hosts.Default)
@@ -162,8 +162,8 @@ func (b *builder) addDefault(ing *networkingv1.Ingress, fallback route) {
 	if hostless(ing) {
 		granted = b.granted(ing, claimOn(ing, "")) && b.granted(ing, fallback.claim)
 	}
-	if granted && b.table.fallback == nil {
-		b.table.fallback = &fallback
+	if granted {
+		b.table.fallbacks = append(b.table.fallbacks, &fallback)
 	}
 }
 

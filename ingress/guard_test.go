@@ -90,7 +90,7 @@ func TestGuard(t *testing.T) {
 			if user, password, ok := strings.Cut(tt.login, ":"); ok {
 				r.SetBasicAuth(user, password)
 			}
-			table.fallback.options.guard.answer(w, r, tt.client, known)
+			table.fallbacks[0].options.guard.answer(w, r, tt.client, known)
 			if w.Code != tt.want {
 				t.Errorf("%s: %s from %s gets %d, want %d: %s", tt.annotations, tt.login, tt.client, w.Code, tt.want, w.Body)
 			}

@@ -47,6 +47,9 @@ func TestAUserIsNotServedAtTheSitesNames(t *testing.T) {
 		{"defaultBackend: TO", "", "wiki.org/", "user ", true},
 		{"rules: [{ALL}], tls: [{secretName: cert}]", "", "[2001:db8:0::7]/", " ", true},
 		{"rules: [{ALL}]", "", "/", " ", true},
+		{"rules: [{ALL}]", "rules: [{ALL}]", "192.0.2.1/", "admin ", true},
+		{"defaultBackend: TO", "defaultBackend: TO", "console.org/", "admin ", true},
+		{wildcard, `rules: [{host: "*.org", ALL}]`, "console.org/", "admin ", true},
 		{"defaultBackend: TO, rules: [{host: wiki.org}]", "", "192.0.2.1/", " ", false},
 		{"rules: [{host: wiki.org, ALL}]", "rules: [{ALL}]", "192.0.2.1/", "admin ", false},
 	} {

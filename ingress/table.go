@@ -16,7 +16,7 @@ type table struct {
 	exact, wildcard map[string]*site // by host; by what follows "*."
 	below           map[string]*site // the same for Gateways, where a wildcard stands for several labels
 	any             *site            // rules without a host
-	fallback        *route           // nil: 404
+	fallbacks       []*route         // the first that counts for a host has it; none: 404
 	certs           map[string]certRef
 	shown           map[string]hosts.Claim // by which certs has its keys
 	signIns         []*route               // those with an auth server
@@ -171,8 +171,10 @@ func (t *table) first(host string, a ask) (_ *route, tls bool) {
 			fallback = s.fallback
 		}
 	}
-	if fallback == nil && t.fallback != nil && counts(t.fallback.claim) {
-		fallback = t.fallback
+	for _, r := range t.fallbacks {
+		if fallback == nil && counts(r.claim) {
+			fallback = r
+		}
 	}
 	return fallback, tls
 }

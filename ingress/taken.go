@@ -61,7 +61,7 @@ func storedHolders(ctx context.Context, client kubernetes.Interface) (*hosts.Hol
 		annotations[ns.Name] = ns.Annotations
 	}
 	ledger, _ := hosts.Parse(stored.Data[ledgerKey]) // the peers go by the lines that can be read, too
-	return hosts.Decide(ledger, func(holder, other string) bool {
+	return hosts.Site{}.With(stored.Data[siteKey]).Decide(ledger, func(holder, other string) bool {
 		return holder == other || sharing.Allows(annotations[holder], other)
 	}), nil
 }

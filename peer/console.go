@@ -42,7 +42,7 @@ func consoleRoutes(p *Peer, own *admin.Server, off switchoff.Site) http.Handler 
 	off.Register(mux)
 	sourceverbs.Register(mux, as)
 
-	users.Register(mux, as, p.api, p.roster.Consoles)
+	users.Register(mux, as, p.api, users.Site{Peers: p.roster.Consoles, Names: func() ([]string, error) { return siteNames(p) }})
 	if p.settings != nil {
 		p.settings.Register(mux)
 	}

@@ -51,12 +51,27 @@ func (h *Holders) grant() {
 		if h.place[e.Claim] = i; Exact(e.Host) && h.Reserved(e.Claim) != nil {
 			continue
 		}
-		if holder, held := h.holder(e.Host, e.Certificate); held && !h.allows(holder, e) {
+		if holder, held := h.rival(e.Claim); held && !h.allows(holder, e) {
 			h.refused[e.Claim] = &Taken{e.Claim, holder.Claim}
 		} else {
 			h.granted[e.Host] = append(h.granted[e.Host], e)
 		}
 	}
+}
+
+// rival is the holder that has to allow a claim. A user's wide claim is none for an administrator's, or nobody could serve
+// the site's names that it stands for.
+func (h *Holders) rival(c Claim) (Entry, bool) {
+	holder, held := h.holder(c.Host, c.Certificate)
+	if !held || h.barred[c.Namespace] || holder.Host != c.Host || h.Reserved(holder.Claim) == nil {
+		return holder, held
+	}
+	for _, e := range h.granted[c.Host] {
+		if !h.barred[e.Namespace] && (c.Certificate || !e.Certificate) {
+			return e, true
+		}
+	}
+	return Entry{}, false
 }
 
 // holder is the first who was granted the host itself, or else the narrowest wildcard above it. Claims for a
@@ -146,7 +161,7 @@ func (h *Holders) Refused(c Claim) error {
 		return taken
 	}
 	if _, known := h.place[c]; !known {
-		if holder, held := h.holder(c.Host, c.Certificate); held && !h.allows(holder, Entry{Claim: c}) {
+		if holder, held := h.rival(c); held && !h.allows(holder, Entry{Claim: c}) {
 			return &Taken{c, holder.Claim}
 		}
 	}

@@ -60,7 +60,9 @@ func (a asked) planGrant(name string, role accountwire.Role) (p plan, _ error) {
 		p.answer.Note = fmt.Sprintf("The namespace %s now enforces the Pod Security level baseline: its pods get no "+
 			"paths, devices or network of the machines, whoever deploys them.", namespace.Name)
 	}
-	return p, nil
+	lost, err := a.lostSiteNames(namespace.Name)
+	p.answer.Warning = strings.TrimSpace(p.answer.Warning + "\n" + lost)
+	return p, err
 }
 
 // obstacles are the reasons why the level baseline would stop a workload, or would not hold a user with these rules.
@@ -80,7 +82,7 @@ func (a asked) obstacles(namespace *corev1.Namespace, rules confinement.Rules) (
 	if namespace.Labels[podoptions.EnforceLabel] == "privileged" {
 		all = append(all, "it has the label "+podoptions.EnforceLabel+"=privileged")
 	}
-	for _, peer := range a.peers() {
+	for _, peer := range a.site.Peers() {
 		if peer.OtherVersion && needs.RawSockets && !confinement.Enforced(namespace) {
 			all = append(all, peer.Name+" runs another version, and might refuse its Compose services until the upgrade is done")
 		}

@@ -10,6 +10,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/authentication/user"
@@ -43,7 +44,10 @@ func TestAGrantConfinesAndStopsNoWorkload(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	Register(mux, caller.New(api), api, func() []apiserver.ConsolePeer { return []apiserver.ConsolePeer{{OtherVersion: upgrading}} })
+	Register(mux, caller.New(api), api, Site{
+		Peers: func() []apiserver.ConsolePeer { return []apiserver.ConsolePeer{{OtherVersion: upgrading}} },
+		Names: func() ([]string, error) { return []string{"console.org"}, nil },
+	})
 	must(nil, api.Users().Add(ctx, "bob", "three unrelated words"))
 	root := request.WithUser(ctx, &user.DefaultInfo{Name: "root", Groups: []string{user.SystemPrivilegedGroup}})
 	const edit, plain, path = "system:aggregate-to-edit", "emptyDir: {}", "hostPath: {path: /srv}"
@@ -55,6 +59,7 @@ func TestAGrantConfinesAndStopsNoWorkload(t *testing.T) {
 	}{
 		{"viewed", path, "view", "", 200, "", "{}"},
 		{"plain", plain, edit, "", 200, "baseline", "now enforces"},
+		{"console", plain, edit, "", 200, "baseline", "do not answer there: web."},
 		{"machine", path, edit, "", 428, "", "needs hostPath"},
 		{"accepted", path, edit, "?unconfined=true", 200, "privileged", "can become root"},
 		{"owned", plain, "cluster-admin", "", 428, "", "may change"},
@@ -66,11 +71,16 @@ func TestAGrantConfinesAndStopsNoWorkload(t *testing.T) {
 		account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
 		must(client.CoreV1().ServiceAccounts(c.namespace).Create(ctx, account, create))
 		must(client.AppsV1().Deployments(c.namespace).Create(ctx, d, create))
+		must(client.NetworkingV1().Ingresses(c.namespace).Create(ctx, &networkingv1.Ingress{
+			ObjectMeta: metav1.ObjectMeta{Name: "web"},
+			Spec:       networkingv1.IngressSpec{Rules: []networkingv1.IngressRule{{Host: c.namespace + ".org"}}},
+		}, create))
 		upgrading = c.namespace == "upgrading"
 		mux.ServeHTTP(w, httptest.NewRequestWithContext(root, "POST", "/rookery/v1/users/bob/grant"+c.query,
 			strings.NewReader(fmt.Sprintf(`{"name": %q, "namespace": %q}`, c.role, c.namespace))))
 		bound, err := client.RbacV1().RoleBindings(c.namespace).List(ctx, metav1.ListOptions{})
-		if err != nil || w.Code != c.code || !strings.Contains(w.Body.String(), c.says) || (len(bound.Items) > 0) != (c.code == 200) {
+		if err != nil || w.Code != c.code || !strings.Contains(w.Body.String(), c.says) ||
+			strings.Contains(w.Body.String(), "Ingresses") != (c.namespace == "console") || (len(bound.Items) > 0) != (c.code == 200) {
 			t.Fatalf("%+v: %d %s; bindings: %v (%v)", c, w.Code, w.Body, bound, err)
 		}
 		poll.Until(t, time.Minute, "the level of "+c.namespace, func() bool {

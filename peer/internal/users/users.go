@@ -24,11 +24,18 @@ type asked struct {
 	roles  roles
 	client kubernetes.Interface // of whoever asks
 	api    *apiserver.Server
-	peers  func() []apiserver.ConsolePeer
+	site   Site
+}
+
+// Site is what a grant has to know of the cluster. Both fields are required.
+type Site struct {
+	Peers func() []apiserver.ConsolePeer
+	// Names are the site's own host names and addresses, in lower case.
+	Names func() ([]string, error)
 }
 
 // Register adds the routes to mux.
-func Register(mux *http.ServeMux, as *caller.Caller, api *apiserver.Server, peers func() []apiserver.ConsolePeer) {
+func Register(mux *http.ServeMux, as *caller.Caller, api *apiserver.Server, site Site) {
 	users := api.Users()
 	for pattern, answer := range map[string]func(asked) (any, error){
 		"GET /rookery/v1/users":                 asked.list,
@@ -46,7 +53,7 @@ func Register(mux *http.ServeMux, as *caller.Caller, api *apiserver.Server, peer
 				err = users.Exists(name)
 			}
 			if err == nil {
-				v, err = answer(asked{r, name, users, roles{client.RbacV1()}, client, api, peers})
+				v, err = answer(asked{r, name, users, roles{client.RbacV1()}, client, api, site})
 			}
 			caller.Reply(w, v, err)
 		})

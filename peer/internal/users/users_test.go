@@ -21,7 +21,9 @@ import (
 func TestUsersAndTheirRoles(t *testing.T) {
 	api, client := apitest.Start(t)
 	mux, bindings := http.NewServeMux(), client.RbacV1().RoleBindings("default")
-	Register(mux, caller.New(api), api, func() []apiserver.ConsolePeer { return nil })
+	Register(mux, caller.New(api), api, Site{
+		Peers: func() []apiserver.ConsolePeer { return nil }, Names: func() ([]string, error) { return nil, nil },
+	})
 	_, err := bindings.Create(t.Context(), &rbacv1.RoleBinding{
 		ObjectMeta: metav1.ObjectMeta{Name: "team"}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "view"},
 		Subjects: []rbacv1.Subject{{Kind: "User", Name: "local:bob"}, {Kind: "User", Name: "bob"}},
