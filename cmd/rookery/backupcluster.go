@@ -27,7 +27,7 @@ import (
 
 // restoreCluster makes this machine the first peer of the cluster in a backup.
 func restoreCluster(c *cobra.Command, o *restoreOptions, file restore.File, out io.Writer) error {
-	ctx, isPeer := c.Context(), peer.CanRestore(dataDir())
+	ctx, isPeer := c.Context(), canRestore(dataDir())
 	from, err := restoredFromIn(dataDir()).read()
 	if err != nil || isPeer != nil && (from == "" || !o.all && !o.asks(c)) {
 		return cmp.Or(isPeer, err)

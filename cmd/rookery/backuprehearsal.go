@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/internal/backup/wholesite"
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -51,6 +52,18 @@ func (o *restoreOptions) chooseRehearsal(c *cobra.Command, b *backup.Backup, out
 		o.rehearsal = &rehearsal.Record{Made: b.Made, Began: time.Now(), Site: site}
 	}
 	return nil
+}
+
+// canRestore is [peer.CanRestore], with the advice that suits a rehearsal.
+func canRestore(dir string) error {
+	isPeer := peer.CanRestore(dir)
+	if isPeer == nil {
+		return nil
+	}
+	if record, err := rehearsal.Read(dir); record == nil {
+		return cmp.Or(err, isPeer)
+	}
+	return errors.New("this machine is the rehearsal of a restore: end that first, with `rookery down && rookery reset`")
 }
 
 // resumeRehearsal sets o.rehearsal for a restore that goes on: the machine stays what it has become.

@@ -74,7 +74,8 @@ takes the machine out of the cluster.`,
 			}
 			next := "If its cluster still runs, run `rookery peers remove` with its name on another peer."
 			if copied != nil { // a peer of the real site may have its name
-				next = "The rehearsal has ended, and nothing is to be done on the real site."
+				next = "The rehearsal has ended, and nothing is to be done on the real site. The projects' directories " +
+					"stay on this machine: delete them before the next rehearsal."
 			} else if cluster.IsClone(dir) {
 				next = "Its original keeps the name: join with another --name."
 			}

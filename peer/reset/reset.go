@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,7 +38,7 @@ type Config struct {
 	Engine  runtime.Runtime // that runs its pods; nil: it was a witness, which has none, and no network for them
 	Grace   time.Duration   // how long a pod may take to end
 	Log     *slog.Logger
-	// Mount finds the program for mounts, and Out is the user. Both are needed only for live folders.
+	// Mount finds the program for mounts, and Out is the user. Both may be nil without live folders.
 	Mount func() (path string, err error)
 	Out   io.Writer
 }
@@ -72,6 +73,9 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := btrfs.Clean(replicated(dir)); err != nil {
 		return fmt.Errorf("delete volumes: %w", err)
 	}
+	if err := tellOfPools(dir, cfg.Out); err != nil {
+		return err
+	}
 	// Not recursively, since users' data is mounted there.
 	run := folder.Machine(cfg.DataDir).RunDir()
 	left, _ := filepath.Glob(filepath.Join(run, "*"))
@@ -87,6 +91,17 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	return nil
+}
+
+// tellOfPools names the pools outside the data directory, whose data stays.
+func tellOfPools(dataDir string, out io.Writer) error {
+	dirs, err := pools.Dirs(filepath.Join(dataDir, "volumes"))
+	if out != nil {
+		for _, name := range slices.Sorted(maps.Keys(dirs)) {
+			fmt.Fprintf(out, "The volumes of the pool %s stay in %s.\n", name, dirs[name])
+		}
+	}
+	return err
 }
 
 // EndPods ends the pods, and takes away their network and what is mounted for them. A daemon that is started later has them

@@ -39,6 +39,8 @@ for size in 1G 64M 1M; do while fallocate -l $size $D/filler.$((n += 1)) 2>/dev/
 	s.must(s.Start(t.Context(), "h1"))
 	s.until("h1", "stat -fc %T $D/app/photos", "btrfs")
 	upload("second")
-	s.sh("h1", "rookery down --yes; rookery reset --yes")
+	if out := s.sh("h1", "rookery down --yes; rookery reset --yes"); !strings.Contains(out, "/.rookery-volumes-") {
+		t.Errorf("reset does not name the pool that stays:\n%s", out)
+	}
 	labtest.HasData(t, s.sh("h1", "ls $D/app/photos | xargs; umount $D"), "first old second")
 }

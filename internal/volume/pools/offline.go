@@ -70,6 +70,16 @@ func (o *Offline) store(name string) (Store, error) {
 	return d.store, nil
 }
 
+// Dirs returns the directories of a peer's pools beside the default one, which is in dir, by their names.
+func Dirs(dir string) (map[string]string, error) {
+	x, err := readIndex(dir)
+	all := map[string]string{}
+	for name, e := range x.Pools {
+		all[name] = e.Dir
+	}
+	return all, err
+}
+
 // Close closes and unmounts the pools that were opened.
 func (o *Offline) Close() (failed error) {
 	for name, d := range o.disks {
