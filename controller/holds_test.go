@@ -208,7 +208,28 @@ func TestWhatHoldsAnUpdate(t *testing.T) {
 		a.isReleased("2")
 		a.update("3", "resources: {requests: {memory: 3500Mi}}", "") // in the room of the old pod
 		a.isReleased("3")
+		a.stop()
 	})
+	for _, kind := range []string{"Deployment", "StatefulSet"} {
+		t.Run("replicas of a "+kind, func(t *testing.T) {
+			c.t = t
+			a := c.newApp(kind, "pair", map[string]string{"Deployment": stopFirst}[kind], "")
+			both := func(v string) func() bool {
+				return func() bool {
+					pods := a.pods()
+					return len(pods) == 2 && !slices.ContainsFunc(pods, func(p corev1.Pod) bool { return p.Labels["v"] != v || !health.Ready(&p) })
+				}
+			}
+			a.patch(`{spec: {replicas: 2}}`)
+			a.eventually("two replicas", both("1"))
+			a.update("2", "resources: {requests: {memory: 3Gi}}", "")
+			a.eventually("it is held", func() bool { return strings.Contains(a.workload().Held().Why, "only 1 of its 2 pods fit") })
+			a.stays("the old pods", time.Second, both("1"))
+			a.update("3", "resources: {requests: {memory: 1Gi}}", "")
+			a.eventually("a version that fits", both("3"))
+			a.stop()
+		})
+	}
 	step("refused", func(a app, old types.UID) {
 		a.update("2", "", "serviceAccountName: nobody")
 		a.isHeld(health.PodRefused, "nobody", old)

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
@@ -35,9 +34,7 @@ func pause(since time.Time, least, most time.Duration) time.Duration {
 // checker finds the obstacles that the API knows.
 type checker struct {
 	Config
-	nodes   corelisters.NodeLister
-	pods    corelisters.PodLister
-	volumes corelisters.PersistentVolumeLister
+	nodes corelisters.NodeLister
 }
 
 // obstacle says why an update's successors cannot start, or returns the zero value. Images come last, so that nothing
@@ -60,7 +57,7 @@ func (h *Holder) obstacle(ctx context.Context, w health.Workload, u *update, s *
 	}
 	node, err := h.place(pod, u)
 	if err != nil {
-		return holdFor(health.Unschedulable, "its pod fits no peer, even without the old one: %v", err)
+		return holdFor(health.Unschedulable, "%v", err)
 	}
 	return h.images(w, s, pod, node, u.leaving)
 }
@@ -91,29 +88,28 @@ func named(pod *corev1.Pod) *corev1.Pod {
 	return pod
 }
 
-// place returns a node for the admitted first successor, the old pod's if it can. The others differ only in their nodes.
-func (c checker) place(pod *corev1.Pod, u *update) (*corev1.Node, error) {
-	var site successor.Site
-	site.Nodes, _ = c.nodes.List(labels.Everything()) // a cache has no errors
-	site.Pods, _ = c.pods.List(labels.Everything())
-	site.Volumes, _ = c.volumes.List(labels.Everything())
-	site = site.Without(u.leaving...)
-	places, err := site.Places(pod)
-	if err != nil {
-		return nil, err
-	}
-	for _, other := range u.successors[1:] {
-		twin := *pod
-		twin.Spec.Affinity = other.Spec.Affinity
-		if _, err := site.Places(&twin); err != nil {
-			return nil, err
+// place returns a node for the admitted first successor, if there is room for all of them once all the old pods have
+// gone. The error says what does not fit.
+func (c checker) place(pod *corev1.Pod, u *update) (first *corev1.Node, _ error) {
+	site := successor.Cached(c.Informers.Core().V1()).Without(u.leaving...)
+	for i, next := range u.successors {
+		twin := *pod // the others differ only in their nodes and claims
+		if twin.Name = fmt.Sprint(pod.Name, i); i > 0 {
+			twin.Spec.Affinity, twin.Spec.Volumes = next.Spec.Affinity, next.Spec.Volumes
+		}
+		places, err := site.Places(&twin)
+		if err != nil && i == 0 {
+			return nil, fmt.Errorf("its pod fits no peer, even without the old one: %w", err)
+		} else if err != nil {
+			return nil, fmt.Errorf("only %d of its %d pods fit, even without the old ones: %w", i, len(u.successors), err)
+		}
+		name := places[0]
+		if i < len(u.leaving) && slices.Contains(places, u.leaving[i].Spec.NodeName) {
+			name = u.leaving[i].Spec.NodeName
+		}
+		if site = site.With(&twin, name); i == 0 {
+			first = site.Nodes[slices.IndexFunc(site.Nodes, func(n *corev1.Node) bool { return n.Name == name })]
 		}
 	}
-	name := places[0]
-	for _, old := range u.leaving {
-		if slices.Contains(places, old.Spec.NodeName) {
-			name = old.Spec.NodeName
-		}
-	}
-	return site.Nodes[slices.IndexFunc(site.Nodes, func(n *corev1.Node) bool { return n.Name == name })], nil
+	return first, nil
 }

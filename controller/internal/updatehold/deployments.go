@@ -87,7 +87,8 @@ func (k deployments) update(w health.Workload, previous string) *update {
 		return nil
 	}
 	owner := &metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name + "-" + revision, UID: d.UID}
-	u.successors = []*corev1.Pod{newPod(&d.Spec.Template, owner, "ReplicaSet", hashLabel, revision)}
+	pod := newPod(&d.Spec.Template, owner, "ReplicaSet", hashLabel, revision)
+	u.successors = slices.Repeat([]*corev1.Pod{pod}, max(min(ready(u.leaving), int(w.Wanted)), 1))
 	return u
 }
 

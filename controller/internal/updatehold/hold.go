@@ -79,7 +79,7 @@ type state struct {
 func newHolder(cfg Config, k kind, more ...cache.InformerSynced) *Holder {
 	core := cfg.Informers.Core().V1()
 	h := &Holder{kind: k, wake: make(chan struct{}, 1), states: map[cache.ObjectName]*state{}}
-	h.checker = checker{cfg, core.Nodes().Lister(), core.Pods().Lister(), core.PersistentVolumes().Lister()}
+	h.checker = checker{cfg, core.Nodes().Lister()}
 	h.synced = append(more, core.Nodes().Informer().HasSynced, core.Pods().Informer().HasSynced,
 		core.PersistentVolumes().Informer().HasSynced)
 	return h

@@ -60,15 +60,29 @@ func (k statefulSets) update(w health.Workload, previous string) *update {
 		return nil
 	}
 	// The highest ordinal is replaced first.
-	name := fmt.Sprintf("%s-%d", set.Name, ptr.Deref(set.Spec.Ordinals, appsv1.StatefulSetOrdinals{}).Start+max(w.Wanted, 1)-1)
-	next := newPod(w.Template, set, w.Kind, revisionLabel, set.Name+"-"+controller.ComputeHash(w.Template, nil))
+	start := ptr.Deref(set.Spec.Ordinals, appsv1.StatefulSetOrdinals{}).Start
+	name := func(i int32) string { return fmt.Sprintf("%s-%d", set.Name, start+i) }
+	last := max(w.Wanted, 1) - 1
+	u := &update{previous: previous}
+	for i := last; i == last || i >= ptr.Deref(rolling.Partition, 0); i-- {
+		old := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.Name != name(i) })
+		if u.leaving = append(u.leaving, old...); serving(old) || i == last {
+			u.successors = append(u.successors, statefulPod(set, name(i)))
+		}
+	}
+	return u
+}
+
+// statefulPod returns the pod of a name as the StatefulSet's template has it, with that pod's claims.
+func statefulPod(set *appsv1.StatefulSet, name string) *corev1.Pod {
+	template := &set.Spec.Template
+	pod := newPod(template, set, "StatefulSet", revisionLabel, set.Name+"-"+controller.ComputeHash(template, nil))
 	for _, claim := range set.Spec.VolumeClaimTemplates {
 		source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim.Name + "-" + name}}
-		next.Spec.Volumes = slices.DeleteFunc(next.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == claim.Name })
-		next.Spec.Volumes = append(next.Spec.Volumes, corev1.Volume{Name: claim.Name, VolumeSource: source})
+		pod.Spec.Volumes = slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == claim.Name })
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: claim.Name, VolumeSource: source})
 	}
-	leaving := slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return pod.Name != name })
-	return &update{previous: previous, leaving: leaving, successors: []*corev1.Pod{next}}
+	return pod
 }
 
 // differs tells whether a revision exists, and has another template than the StatefulSet.

@@ -18,7 +18,7 @@ import (
 type update struct {
 	// previous is the revision that runs.
 	previous string
-	// leaving are the pods that stop for the successors.
+	// leaving are the pods that stop for the successors. A successor prefers the node of the one with its index.
 	leaving []*corev1.Pod
 	// successors all have to be able to start. There is none if the template selects no node.
 	successors []*corev1.Pod
@@ -26,6 +26,11 @@ type update struct {
 
 // serving tells whether one of the pods is ready.
 func serving(pods []*corev1.Pod) bool { return slices.ContainsFunc(pods, podutil.IsPodReady) }
+
+// ready counts the pods that are. Only these need a successor that fits.
+func ready(pods []*corev1.Pod) int {
+	return len(slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !podutil.IsPodReady(pod) }))
+}
 
 // activeOf returns the pods of an owner that have not ended and are not being deleted, sorted by name.
 func activeOf(pods corelisters.PodLister, owner metav1.Object) []*corev1.Pod {

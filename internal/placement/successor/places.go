@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	coreinformers "k8s.io/client-go/informers/core/v1"
 	corehelpers "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
@@ -32,6 +34,14 @@ type Site struct {
 	Pods []*corev1.Pod
 	// Volumes have to include those of the successor's bound claims.
 	Volumes []*corev1.PersistentVolume
+}
+
+// Cached returns the site as the caches of started informers have it.
+func Cached(core coreinformers.Interface) (s Site) {
+	s.Nodes, _ = core.Nodes().Lister().List(labels.Everything()) // a cache has no errors
+	s.Pods, _ = core.Pods().Lister().List(labels.Everything())
+	s.Volumes, _ = core.PersistentVolumes().Lister().List(labels.Everything())
+	return s
 }
 
 // Places returns the sorted names of the nodes that could run a pod, or else an error that says why none could. A pod
