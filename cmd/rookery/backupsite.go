@@ -22,6 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/internal/backup/wholesite"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer/bundles"
@@ -70,6 +71,7 @@ func (o *restoreOptions) planSite(c *cobra.Command, b *backup.Backup, keys []key
 	}
 	plan, err := wholesite.NewPlan(c.Context(), b, wholesite.Options{
 		DataDir: dataDir(), SecretsKeys: keys, Reviewed: !o.all, Rehearsal: o.rehearse,
+		CreatesPool: func(dir string) error { return rehearsal.NotePool(dataDir(), dir) },
 	})
 	if err == nil {
 		err = plan.Describe(c.OutOrStdout())

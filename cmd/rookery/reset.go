@@ -63,7 +63,8 @@ takes the machine out of the cluster.`,
 				return err
 			}
 			if !yes && copied != nil {
-				fmt.Fprintf(out, "This ends the rehearsal and its pods, and deletes %s. The real site is not touched.\n", dir)
+				fmt.Fprintf(out, "This ends the rehearsal and its pods, and deletes %s. The real site is not touched.\n",
+					strings.Join(append([]string{dir}, copied.Pools...), " and "))
 			} else if !yes {
 				if err := warnOfReset(out, dir); err != nil {
 					return err
@@ -74,6 +75,7 @@ takes the machine out of the cluster.`,
 			}
 			next := "If its cluster still runs, run `rookery peers remove` with its name on another peer."
 			if copied != nil { // a peer of the real site may have its name
+				settings.DeletePools = copied.Pools
 				next = "The rehearsal has ended, and nothing is to be done on the real site. The projects' directories " +
 					"stay on this machine: delete them before the next rehearsal."
 			} else if cluster.IsClone(dir) {

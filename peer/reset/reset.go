@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -41,6 +40,8 @@ type Config struct {
 	// Mount finds the program for mounts, and Out is the user. Both may be nil without live folders.
 	Mount func() (path string, err error)
 	Out   io.Writer
+	// DeletePools are the directories of the pools that [Run] deletes. The others stay.
+	DeletePools []string
 }
 
 // Run ends the pods, takes their network away, and deletes the data directory last: until then it can be called again.
@@ -73,7 +74,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := btrfs.Clean(replicated(dir)); err != nil {
 		return fmt.Errorf("delete volumes: %w", err)
 	}
-	if err := tellOfPools(dir, cfg.Out); err != nil {
+	if err := cfg.leavePools(dir, mounts); err != nil {
 		return err
 	}
 	// Not recursively, since users' data is mounted there.
@@ -91,17 +92,6 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	return nil
-}
-
-// tellOfPools names the pools outside the data directory, whose data stays.
-func tellOfPools(dataDir string, out io.Writer) error {
-	dirs, err := pools.Dirs(filepath.Join(dataDir, "volumes"))
-	if out != nil {
-		for _, name := range slices.Sorted(maps.Keys(dirs)) {
-			fmt.Fprintf(out, "The volumes of the pool %s stay in %s.\n", name, dirs[name])
-		}
-	}
-	return err
 }
 
 // EndPods ends the pods, and takes away their network and what is mounted for them. A daemon that is started later has them

@@ -61,6 +61,9 @@ func TestRehearsal(t *testing.T) {
 	const restore = "rookery backup restore nas/rookery-*.age --key-file key "
 	has(t, h.refused(t, "h2", restore+"--all"), "still answers at 10.77.0.1", "nothing was changed", "--rehearse")
 	has(t, h.refused(t, "h2", restore), "still answers")
+	h.sh(t, "h1", "rookery down")
+	has(t, h.refused(t, "h2", restore+"--all"), "still answers at 10.77.0.1, without its daemon")
+	h.sh(t, "h1", "rookery up --detach")
 	h.sh(t, "h2", "test ! -e "+l.HostDir("h2")+"/rookery/pki")
 
 	verdict := h.sh(t, "h2", restore+"--rehearse")

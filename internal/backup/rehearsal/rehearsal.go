@@ -27,6 +27,8 @@ type Record struct {
 	Made  time.Time `json:"made"`
 	Began time.Time `json:"began"`
 	Site  Site      `json:"site"`
+	// Pools are the directories of the pools that the restore has created. They end with the rehearsal.
+	Pools []string `json:"pools,omitempty"`
 }
 
 // Read returns nil if the peer in a data directory is no rehearsal. With an error that is not known.
@@ -54,6 +56,16 @@ func (r Record) Begin(dataDir string) error {
 		return fmt.Errorf("record the rehearsal: %w", err)
 	}
 	return nil
+}
+
+// NotePool adds to the [Record.Pools] of a rehearsal. It does nothing in another data directory.
+func NotePool(dataDir, dir string) error {
+	r, err := Read(dataDir)
+	if r == nil {
+		return err
+	}
+	r.Pools = append(r.Pools, dir)
+	return r.Begin(dataDir)
 }
 
 // End makes the peer in a data directory the site, from the next start of its daemon. It is idempotent.

@@ -2,6 +2,7 @@ package rehearsal
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -29,6 +30,8 @@ const askTime = 8 * time.Second
 type Site struct {
 	// Addresses are the API ports of its peers and of its own address. Witnesses are left out: they run nothing.
 	Addresses []netip.AddrPort `json:"addresses"`
+	// Applications are some of the ports that its Services have at the peers' addresses.
+	Applications []netip.AddrPort `json:"applications,omitempty"`
 	// CA is the certificate of the cluster's CA, in DER. It identifies the peers that joined after the backup.
 	CA []byte `json:"ca"`
 	// Keys are the fingerprints of the peers, which outlast a rotation of the CA.
@@ -46,10 +49,13 @@ func SiteOf(b *backup.Backup) (Site, error) {
 		return Site{}, errors.New("read the identity of the cluster: it has no CA certificate")
 	}
 	var peers []cluster.Peer
+	var ports []uint16
 	saved := siteconfig.Saved{}
 	err := raftstore.WalkExport(bytes.NewReader(b.State), func(kv *raftstore.KV) error {
 		if siteconfig.Owns(kv.Key) {
 			saved[kv.Key] = &raftstore.KV{Key: kv.Key, Value: bytes.Clone(kv.Value)}
+		} else if strings.HasPrefix(kv.Key, servicesPrefix) {
+			ports = append(ports, portsOf(kv.Value)...)
 		} else if strings.HasPrefix(kv.Key, cluster.PeersPrefix) {
 			peers = append(peers, cluster.Peer{})
 			return json.Unmarshal(kv.Value, &peers[len(peers)-1])
@@ -63,7 +69,9 @@ func SiteOf(b *backup.Backup) (Site, error) {
 	if err != nil {
 		return Site{}, fmt.Errorf("read the settings in the backup: %w", err)
 	}
-	return newSite(ca.Bytes, peers, settings.Values["site-address"].Text), nil
+	site := newSite(ca.Bytes, peers, settings.Values["site-address"].Text)
+	site.Applications = applicationsOf(peers, ports)
+	return site, nil
 }
 
 // newSite takes the value of the setting site-address, which may be empty.
@@ -100,8 +108,8 @@ func (a Alive) Error() string {
 	return "the site of this backup still answers at " + strings.Join(hosts, ", ")
 }
 
-// CheckGone returns [Alive] if a peer of the site answers, and nil if none does. It only makes TLS handshakes, without
-// a certificate of its own. own is the fingerprint of this machine's key, which does not count; "": it has none.
+// CheckGone returns [Alive] if a peer or an application of the site answers, and nil if none does. It sends no request,
+// and shows no certificate. own is the fingerprint of this machine's key, which does not count; "": it has none.
 func (s Site) CheckGone(ctx context.Context, own string) error {
 	ca, err := x509.ParseCertificate(s.CA)
 	if err != nil {
@@ -109,22 +117,30 @@ func (s Site) CheckGone(ctx context.Context, own string) error {
 	}
 	asking, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answered := make([]bool, len(s.Addresses))
-	var all sync.WaitGroup
-	for i, at := range s.Addresses {
-		all.Go(func() { answered[i] = s.answers(asking, at, ca, own) })
-	}
-	all.Wait()
-	var alive Alive
-	for i, at := range s.Addresses {
-		if answered[i] {
-			alive = append(alive, at)
-		}
-	}
+	serving := make(chan error, 1)
+	go func() { serving <- s.checkApplications(asking) }()
+	alive := answering(s.Addresses, func(at netip.AddrPort) bool { return s.answers(asking, at, ca, own) })
 	if len(alive) > 0 {
-		return alive
+		cancel()
+		<-serving
+		return Alive(alive)
 	}
-	return context.Cause(ctx)
+	return cmp.Or(<-serving, context.Cause(ctx))
+}
+
+// answering asks all addresses at once, and returns those that answer, in order.
+func answering(all []netip.AddrPort, answers func(netip.AddrPort) bool) []netip.AddrPort {
+	all = slices.Clone(all)
+	var asking sync.WaitGroup
+	for i, at := range all {
+		asking.Go(func() {
+			if !answers(at) {
+				all[i] = netip.AddrPort{}
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(all, func(at netip.AddrPort) bool { return !at.IsValid() })
 }
 
 // answers reports whether the server at an address proves that it has the key of a peer of the site.

@@ -38,6 +38,8 @@ type Plan struct {
 	barePods []types.NamespacedName
 	// onShare returns the share that a path must not be written to; "": there is none. nil: any path may be.
 	onShare func(path string) (string, error)
+	// createsPool is [Options.CreatesPool].
+	createsPool func(dir string) error
 }
 
 // project has only the files and folders that are written.
@@ -56,11 +58,13 @@ type Options struct {
 	Reviewed bool
 	// Rehearsal leaves out the directories that are on a network file system, which the real site may use.
 	Rehearsal bool
+	// CreatesPool is told the directory of a pool before that is created; an error prevents it. It may be nil.
+	CreatesPool func(dir string) error
 }
 
 // NewPlan changes nothing. b is from [restore.ReadState].
 func NewPlan(ctx context.Context, b *backup.Backup, o Options) (*Plan, error) {
-	p, objects := &Plan{dataDir: o.DataDir}, projectdir.Objects{}
+	p, objects := &Plan{dataDir: o.DataDir, createsPool: o.CreatesPool}, projectdir.Objects{}
 	each := func(obj runtime.Object) {
 		objects.Add(obj)
 		p.noteBarePod(obj)

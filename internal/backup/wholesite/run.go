@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"time"
 
@@ -135,7 +137,7 @@ func (p *Plan) addPools(ctx context.Context, peer Peer, all []waiting) (failed e
 		path, err := p.resolved(f.Path)
 		var pool folder.Pool
 		if err == nil {
-			pool, err = folder.Machine(p.dataDir).Pool(ctx, folder.PoolRequest{Path: path, Add: true})
+			pool, err = p.addPool(ctx, path)
 		}
 		if err == nil && pool.Name != "" && pool.Name != all[i].preferred {
 			all[i].preferred = pool.Name
@@ -147,6 +149,21 @@ func (p *Plan) addPools(ctx context.Context, peer Peer, all []waiting) (failed e
 		}
 	}
 	return failed
+}
+
+// addPool returns the pool on the disk of a path, and adds it if it is new.
+func (p *Plan) addPool(ctx context.Context, path string) (folder.Pool, error) {
+	machine := folder.Machine(p.dataDir)
+	pool, err := machine.Pool(ctx, folder.PoolRequest{Path: path})
+	if err != nil || !pool.New {
+		return pool, err
+	}
+	if _, err := os.Lstat(pool.Dir); errors.Is(err, fs.ErrNotExist) && p.createsPool != nil { // else it has earlier data
+		if err := p.createsPool(pool.Dir); err != nil {
+			return pool, err
+		}
+	}
+	return machine.Pool(ctx, folder.PoolRequest{Path: path, Add: true})
 }
 
 func annotation(key, value string) []byte {
