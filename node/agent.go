@@ -226,6 +226,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.resumePlugins()
 	a.spawn(func() { a.writer.run(ctx) })
 	a.spawn(func() { a.node.run(ctx) })
+	if a.cfg.AwaitState != nil {
+		a.cfg.AwaitState(ctx)
+	}
 	if !cache.WaitForCacheSync(ctx.Done(), a.api.synced...) {
 		return nil
 	}

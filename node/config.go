@@ -82,6 +82,9 @@ type Config struct {
 	Paused func(pod *v1.Pod, since time.Time) bool
 	// StartOrder has a pod that starts again wait for the other pods that it depends on; nil: it does not wait.
 	StartOrder StartOrder
+	// AwaitState blocks until the pods that the API has for this peer are not likely to be outdated, as they are after a
+	// boot, or ctx ends. No pod starts before. nil: they never are.
+	AwaitState func(context.Context)
 	// Unfit is why this peer counts as dead, so that its Node is not ready; "" or nil: it does not. It must
 	// not block, and [Agent.FitnessChanged] is to be called when the answer changes.
 	Unfit func() string

@@ -242,6 +242,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		Workloads:     p.volumes.Client.AppsV1(),
 		Devices:       p.volumes.Client.ResourceV1(),
 		StartOrder:    startOrder(p),
+		AwaitState:    p.blackout.AwaitState,
 
 		WithholdShares: p.rehearsal != nil,
 	})

@@ -153,3 +153,25 @@ func TestAPeerEndsItsOwnWait(t *testing.T) {
 		s.expect(leader, "h1", 0, false)
 	})
 }
+
+func TestAPeerThatHasBootedCatchesUpBeforeItStartsPods(t *testing.T) {
+	for _, tt := range []struct {
+		name, boot, leader string
+		missing            []string
+		want               time.Duration
+	}{
+		{"only its daemon has restarted", "before", "", nil, 0},
+		{"it catches up", "after", "h1", nil, 0},
+		{"no leader reaches it", "after", "", nil, catchUpTime},
+		{"it is an island", "after", "", []string{"h1", "witness"}, meetTime},
+	} {
+		inSite(t, func(s *site) {
+			s.raft.Leader, s.raft.Missing = tt.leader, tt.missing
+			h2, began := s.start("h2", tt.boot), time.Now()
+			s.run(func(ctx context.Context) error { return h2.Watch(ctx, s.gossip) })
+			if h2.AwaitState(s.t.Context()); time.Since(began) != tt.want {
+				t.Errorf("%s: it waits for %v, want %v", tt.name, time.Since(began), tt.want)
+			}
+		})
+	}
+}
