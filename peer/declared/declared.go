@@ -217,16 +217,6 @@ func (r *Reader) listCheckpoints(ctx context.Context, o *status.Objects) error {
 	return nil
 }
 
-// revisions are those of a workload; none if they cannot be read, which is logged.
-func (r *Reader) revisions(ctx context.Context, obj metav1.Object) []appsv1.ControllerRevision {
-	list, err := r.client.AppsV1().ControllerRevisions(obj.GetNamespace()).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-	if err != nil {
-		r.log.Warn("revisions are not readable", "object", obj.GetNamespace()+"/"+obj.GetName(), "err", err)
-		return nil
-	}
-	return slices.DeleteFunc(list.Items, func(rev appsv1.ControllerRevision) bool { return !metav1.IsControlledBy(&rev, obj) })
-}
-
 // Events are those about an object; none if they cannot be read, which is logged.
 func (r *Reader) Events(ctx context.Context, obj metav1.Object) []corev1.Event {
 	about := fields.OneTermEqualSelector("involvedObject.uid", string(obj.GetUID()))

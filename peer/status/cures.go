@@ -12,6 +12,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
@@ -31,13 +32,22 @@ func (c comparison) updateCure(w workload) admin.Cure {
 		return admin.Cure{Action: admin.CureRetry, Label: "Try the update again"}
 	}
 	troubled := func(pod *corev1.Pod) bool {
-		return !podutil.IsPodReady(pod) && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName)) && c.volumeAway(pod) == nil
+		return !podutil.IsPodReady(pod) && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName)) && c.volumeAway(pod) == nil &&
+			!interrupted(pod)
 	}
 	if w.GetLabels()[delivery.SourceLabel] == "" &&
 		(w.Refused != "" || slices.ContainsFunc(c.podsOf[w.owner()], troubled)) && c.justUpdated(w.Object) {
 		return admin.Cure{Action: admin.CureUndo, Label: "Undo the update"}
 	}
 	return admin.Cure{}
+}
+
+// interrupted tells whether a container of a pod has stopped with its machine, and has not run again.
+func interrupted(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
+		end := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated)
+		return s.State.Running == nil && end != nil && end.Reason == health.EndedWithSandbox
+	})
 }
 
 // suspectTime is for how long an update that is complete is blamed: without a readiness probe, a pod that crashes

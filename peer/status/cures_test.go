@@ -57,6 +57,11 @@ func TestObjectsAndCures(t *testing.T) {
 		"an update of a Source": {func(o *Objects) {
 			updated(o, "2", "ReplicaSetUpdated").Labels = map[string]string{delivery.SourceLabel: "site"}
 		}, "Deployment shop/web"},
+		"a power cut after an update": {func(o *Objects) {
+			updated(o, "2", "ReplicaSetUpdated")
+			o.Pods[0].Status.ContainerStatuses = []corev1.ContainerStatus{*parse[corev1.ContainerStatus](`{name: web,
+				state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {reason: ContainerStatusUnknown}}}`)}
+		}, "Deployment shop/web"},
 		"an update on a peer that is away": {func(o *Objects) {
 			updated(o, "2", "ReplicaSetUpdated")
 			o.Alive = func(peer string) bool { return peer != "a" }

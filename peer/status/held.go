@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -29,12 +30,22 @@ func (c comparison) heldUpdates(sets []workload) (all []admin.Problem) {
 			p.Early, p.Patience = admin.Remark, longTime
 		}
 		if w.GetLabels()[delivery.SourceLabel] == "" { // which would apply it again
-			p.Do += ". To undo the update: " + command("rollout undo "+strings.ToLower(w.Kind), w.Object)
+			p.Do += ". To undo the update: " + command("rollout undo "+strings.ToLower(w.Kind), w.Object, c.toRunning(w, held)...)
 			p.Cure = admin.Cure{Action: admin.CureUndo, Label: "Undo the update"}
 		}
 		all = append(all, c.about(w.Kind, w.Object, p))
 	}
 	return all
+}
+
+// toRunning returns the flag that has an undo go to the revision that runs. The one before the newest may be held too.
+func (c comparison) toRunning(w workload, held health.Hold) []string {
+	for _, r := range c.revisions(w.Object) {
+		if r.Name == held.Previous || r.Name == w.GetName()+"-"+held.Previous {
+			return []string{fmt.Sprint("--to-revision=", r.Revision)}
+		}
+	}
+	return nil
 }
 
 func holdAdvice(reason health.Reason) string {
@@ -46,7 +57,7 @@ func holdAdvice(reason health.Reason) string {
 	case health.MissingObject:
 		return "create what is missing, or correct its name in the manifest"
 	case health.Unschedulable:
-		return "make room on a peer, or lower what the pod asks for (`rookery describe nodes` shows what is allocated)"
+		return "uncordon a peer or make room on one, or lower what the pod asks for (`rookery describe nodes` shows what is allocated)"
 	}
 	return "correct the manifest, or the rule that refuses the pod"
 }

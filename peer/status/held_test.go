@@ -8,6 +8,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -19,6 +20,10 @@ func TestWhatWaitsForASuccessorSaysWhy(t *testing.T) {
 			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{
 				{Type: health.UpdateHeld, Status: corev1.ConditionTrue, Reason: string(reason), Message: why},
 				{Type: appsv1.DeploymentProgressing, Status: corev1.ConditionFalse, Message: "timed out"},
+				{Type: health.PreviousRevision, Status: corev1.ConditionTrue, Reason: "abc"},
+			}
+			o.Revisions = func(metav1.Object) []appsv1.ControllerRevision {
+				return []appsv1.ControllerRevision{{ObjectMeta: metav1.ObjectMeta{Name: "web-abc"}, Revision: 4}}
 			}
 		}
 	}
@@ -36,7 +41,7 @@ func TestWhatWaitsForASuccessorSaysWhy(t *testing.T) {
 		change       func(*Objects)
 		id, what, do string
 	}{
-		"held":            {held(health.MissingObject, "Secret x does not exist"), "/held", "Secret x", "rollout undo deployment web"},
+		"held":            {held(health.MissingObject, "Secret x does not exist"), "/held", "Secret x", "rollout undo deployment web --to-revision=4"},
 		"a pull":          {held(health.PullingImage, "web:2 is being pulled"), "/held", "web:2", "wait for the pull"},
 		"no room beside":  {surge("600Mi"), "", "is not progressing", `"maxSurge":0`},
 		"no room instead": {surge("2Gi"), "", "is not progressing", "lower the pod's resource requests"},

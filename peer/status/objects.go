@@ -34,7 +34,8 @@ type Objects struct {
 	Alive func(peer string) bool
 	// Events are those about an object. They are asked for only where something is wrong.
 	Events func(metav1.Object) []corev1.Event
-	// Revisions are the ControllerRevisions of a StatefulSet or DaemonSet. They too are asked for only then.
+	// Revisions are the ControllerRevisions of a StatefulSet or DaemonSet, or the names and revisions of a Deployment's
+	// ReplicaSets. They too are asked for only then.
 	Revisions func(metav1.Object) []appsv1.ControllerRevision
 	// Lacks is why a peer could not start a pod of [Exposed] without a registry; empty: it could, or has not said.
 	Lacks func(peer string, pod *corev1.Pod) string
