@@ -84,7 +84,8 @@ var annexes = map[string][]string{
 	"internal/compose/folders":    {"cluster", "follow", "runtime", "internal/apiserver/reply"},                // follows claims; a mount may ask any peer
 	"internal/copies/mounts":      {"internal/apiserver/reply"},                                                // serves the files of volumes
 
-	"internal/placement/successor": {"volume"}, // a pod can start only where its volumes are
+	"internal/placement/successor": {"volume"},  // a pod can start only where its volumes are
+	"peer/internal/users":          {"sharing"}, // a grant warns of the Ingresses that lose the site's names
 
 	"internal/operation/executor": {"volume"},              // writes its orders
 	"internal/operation/runner":   {"raftstore", "volume"}, // stores records, and calls the executor

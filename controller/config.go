@@ -41,7 +41,7 @@ type Member struct {
 	// Unfit is why it counts as Dead although it gossips. Yielding: it lets its lease expire for that.
 	Unfit    string
 	Yielding bool
-	// Recovering: it was unfit a moment ago, and gets no new pods yet.
+	// Recovering: it was unfit a moment ago, or cannot write its disk. It keeps its pods, and gets no new ones.
 	Recovering bool
 	// Restarting: it is not Alive only because its daemon restarts, as it has announced. Its pods run on.
 	Restarting bool

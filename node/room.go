@@ -173,6 +173,7 @@ func (a *Agent) RoomFaults(report func(id, what, do string)) {
 			what += ". In use: " + t.describe(d)
 		}
 		report(d.id, what, fmt.Sprintf("delete files on %s, or enlarge the disk. `rookery volumes` lists the volumes, "+
-			"and `%s` on its mount point the other files", a.cfg.Name, du))
+			"and `%s` on its mount point the other files. A volume's deleted files stay on the disk for as long as "+
+			"one of `rookery get checkpoints,volumesnapshots -A` has them", a.cfg.Name, du))
 	}
 }

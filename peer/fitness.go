@@ -3,6 +3,7 @@ package peer
 import (
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/placement/successor"
 	"github.com/rundigitalplatform/rookery/peer/internal/abilities"
 )
 
@@ -15,7 +16,10 @@ func probed(p *Peer) abilities.Peer {
 			if !p.serving.Load() {
 				return nil
 			}
-			return &abilities.Machine{Agent: p.agent.Agent, Lease: p.holder.Lease, Prober: p.prober, Pool: p.volumes.DefaultPoolErr}
+			return &abilities.Machine{
+				Agent: p.agent.Agent, Lease: p.holder.Lease, Prober: p.prober, Pool: p.volumes.DefaultPoolErr,
+				Site: func() successor.Site { return successor.Cached(p.api.Informers().Core().V1()) }, Fenced: p.holder.Applies,
+			}
 		},
 	}
 }

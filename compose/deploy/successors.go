@@ -113,7 +113,7 @@ func (s *succession) obstacle(ctx context.Context, c *change) (string, error) {
 	}
 	places, err := s.site.Places(pod)
 	if err != nil {
-		return fmt.Sprintf("%v. Make room, or change its deploy.resources or deploy.placement", err), nil
+		return fmt.Sprintf("%v. Make room, change its deploy.resources or deploy.placement, or see `rookery status`", err), nil
 	}
 	if c.startsFirst() {
 		beside := s.site
@@ -142,7 +142,9 @@ func (c *change) startsFirst() bool {
 func (c *change) pod() *v1.Pod {
 	pod := &v1.Pod{ObjectMeta: *c.planned.template.ObjectMeta.DeepCopy(), Spec: *c.planned.template.Spec.DeepCopy()}
 	if c.admitted != nil {
-		pod.Spec, pod.Spec.Volumes = *c.admitted.Spec.DeepCopy(), pod.Spec.Volumes
+		volumes := pod.Spec.Volumes // a dry run has others
+		pod.Spec = *c.admitted.Spec.DeepCopy()
+		pod.Spec.Volumes = volumes
 	}
 	pod.Namespace, pod.Name = c.want.GetNamespace(), c.planned.Name
 	return pod

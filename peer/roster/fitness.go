@@ -21,7 +21,7 @@ func (ro *Roster) Unfit(peer string) (cause string) {
 // Faulty tells whether a peer that lives has a fault of its disk or its state, whatever the verdict.
 func (ro *Roster) Faulty(peer string) bool {
 	fault := ro.faults()[peer]
-	return (!fault.Over || fault.Slow) && (fault.Ability == fitness.Disk || fault.Ability == fitness.State)
+	return (!fault.Over || fault.Slow || fault.Tolerated) && (fault.Ability == fitness.Disk || fault.Ability == fitness.State)
 }
 
 // Yields tells whether a peer lets its lease expire on purpose.

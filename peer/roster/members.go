@@ -54,6 +54,8 @@ func (ro *Roster) Snapshot() map[string]controller.Member {
 			member.Liveness, member.Unfit, member.Yielding = controller.Dead, site[r.Name].Cause, ro.yields(site, r.Name)
 		case fitness.Recovering, fitness.Slow:
 			member.Recovering = true
+		case fitness.Spared: // no pod could start there, so none is to be stopped for one that would
+			member.Recovering = site[r.Name].Ability == fitness.Disk
 		}
 		for _, a := range addresses.OfRecord(r, ro.cfg.Settings) {
 			member.Addresses = append(member.Addresses, netip.AddrPortFrom(a, r.Port))

@@ -36,6 +36,10 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 		}
 		p.What += "Other peers take its addresses, and the pods that can run elsewhere"
 	case fitness.Spared:
+		if peer.Fault.Tolerated {
+			p.What += "It keeps its pods, because the other peers could not take all that have volumes"
+			break
+		}
 		p.What += "Nothing is moved, because no other peer is healthier"
 	case fitness.Slow:
 		p.What = fmt.Sprintf("peer %s is slow: %s. It keeps its pods, and gets no new ones", peer.Name, peer.Fault.Cause)

@@ -90,12 +90,12 @@ func (f Facts) peers() (all []admin.Problem) {
 func fullDisk(peer admin.PeerInfo) admin.Problem {
 	means := "it hands over leadership, and stops receiving the cluster's changes if the disk fills up"
 	if peer.Role == admin.Leader {
-		means = "no other peer can take over as leader; when 16 MB are left, nothing can be changed in the cluster"
+		means = "no other peer can take over as leader; when 16 MB are left, changes of the cluster begin to fail"
 	}
 	return admin.Problem{
 		ID: admin.PeerID(peer.Name, "disk"), Severity: admin.Critical,
 		What: fmt.Sprintf("the disk of peer %s, which has its data directory, is nearly full: %s", peer.Name, means),
-		Do: fmt.Sprintf("free space on %s until `df -h /var/lib/rookery` shows at least 128 MB; "+
+		Do: fmt.Sprintf("free space on %s until `df -h` shows at least 128 MB for that disk; "+
 			"it recovers a minute later", peer.Name),
 	}
 }

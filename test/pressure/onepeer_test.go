@@ -63,7 +63,7 @@ func TestOnePeerKeepsServing(t *testing.T) {
 			t.Fatalf("%s: %v; the container was %s, is %s", when, err, web, now)
 		}
 	}
-	t.Cleanup(func() { sh("rm -f " + dir + "/filler; " + compose + "down") })
+	t.Cleanup(func() { sh("rm -f " + dir + "/filler " + dir + "/rest; " + compose + "down") })
 	sh(compose + "up -d --wait")
 	eventually(t, patience, answers)
 	if web = sh(identity); web == "" {
@@ -86,6 +86,20 @@ func TestOnePeerKeepsServing(t *testing.T) {
 	sh(leave(dir, 10e6))
 	labtest.Shows(t, shared.Lab, patience, labtest.PeerHost, "rookery status", "is nearly full")
 	undisturbed("with 10 MB")
+
+	// With nothing left no successor could start, so an update stops nothing.
+	eventually(t, patience, func() error {
+		_, err := shared.Run(t.Context(), labtest.PeerHost, "sh", "-c", "cat /dev/zero >>"+dir+"/rest; "+
+			"rookery get nodes -o jsonpath={..taints} | grep "+v1.TaintNodeNotReady)
+		return err
+	})
+	update := sh("sed s/served/changed/ " + file + " >" + file + ".new; rookery compose -f " + file + ".new up -d 2>&1 || true")
+	if !strings.Contains(update, "its new container could not start") {
+		t.Errorf("an update on a full disk:\n%s", update)
+	}
+	undisturbed("on a full disk")
+	sh("rm " + dir + "/rest")
+
 	sh(compose + "stop web; " + compose + "start web")
 	eventually(t, patience, answers)
 	if out := sh("rookery -n home get pods"); strings.Contains(out, "Evicted") {

@@ -12,6 +12,8 @@ const Grace = time.Minute
 type Finding struct {
 	Cause  string // in the user's words, such as "its disk is read-only"
 	Forked bool   // see [Fault]
+	// Tolerated: running pods go on in spite of it, so the peer is to keep them.
+	Tolerated bool
 	// Patience is how long the probe must have found something before that is a fault.
 	Patience time.Duration
 
@@ -23,6 +25,7 @@ type debouncer struct {
 	bad, good time.Duration // for how long there has been a finding, or none
 	cause     string        // of the fault; "": there is none
 	forked    bool
+	tolerated bool // as the last finding says
 	over      bool
 	relapsed  bool // the fault has come back while it was over: it now lasts until it has ended
 
@@ -42,7 +45,7 @@ func (d *debouncer) see(f Finding, step time.Duration) {
 		d.lasted, d.excuse, d.slow = 0, "", false
 		return
 	}
-	d.slow, d.lasted = d.lasted >= f.Patience, d.lasted+step
+	d.slow, d.lasted, d.tolerated = d.lasted >= f.Patience, d.lasted+step, f.Tolerated
 	if f.excuse != "" && d.lasted <= Grace-f.Patience && (d.cause == "" || d.over) {
 		d.bad, d.excuse = 0, f.excuse
 		return
@@ -61,6 +64,8 @@ func (d *debouncer) fault(of Ability) Fault {
 	switch {
 	case d.slow && d.excuse != "":
 		return Fault{Ability: of, Cause: d.excuse, Over: true, Slow: true}
+	case d.cause != "" && d.tolerated && !d.over:
+		return Fault{Ability: of, Cause: d.cause, Over: true, Tolerated: true}
 	case d.cause != "":
 		return Fault{Ability: of, Cause: d.cause, Forked: d.forked, Over: d.over}
 	}

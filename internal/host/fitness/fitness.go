@@ -24,6 +24,8 @@ type Fault struct {
 	Over bool `json:"over,omitempty"`
 	// Slow: the ability is expected back soon. Over is set too, so that peers of any version leave it its work.
 	Slow bool `json:"slow,omitempty"`
+	// Tolerated: its pods run on in spite of the fault, and some could run nowhere else. Over is set too, as for Slow.
+	Tolerated bool `json:"tolerated,omitempty"`
 }
 
 // Verdict is what follows from the faults of a site for one of its peers.
@@ -63,6 +65,8 @@ func Judge(site map[string]Fault, peer string) Verdict {
 		}
 	}
 	switch common := 2*alike > len(site); {
+	case own.Tolerated:
+		return Spared
 	case own.Over && (common || fit == 0):
 		return Fit // somebody has to take pods
 	case own.Slow:

@@ -117,3 +117,22 @@ func TestAnExcuseBuysTimeForAFindingAndItsEffects(t *testing.T) {
 		})
 	}
 }
+
+func TestAToleratedFaultMovesNothingWhileItIsTolerated(t *testing.T) {
+	var d debouncer
+	for i, c := range []struct {
+		finding Finding
+		want    Verdict
+	}{
+		{Finding{Cause: "full", Tolerated: true}, Spared},
+		{Finding{}, Recovering},
+		{Finding{Cause: "full", Tolerated: true}, Spared},
+		{Finding{}, Spared}, // a relapse lasts
+		{Finding{Cause: "full"}, Unfit},
+	} {
+		d.see(c.finding, time.Second)
+		if got := Judge(map[string]Fault{"a": d.fault(Disk), "b": {}}, "a"); got != c.want {
+			t.Errorf("%d: %q, want %q", i, got, c.want)
+		}
+	}
+}

@@ -48,6 +48,8 @@ func Monitor(ctx context.Context, probes []Probe, tell func(Fault), log *slog.Lo
 			log.Info("this peer is steady again")
 		case fault.Slow:
 			log.Warn("this peer is slow, and keeps its work for now", "cause", fault.Cause)
+		case fault.Tolerated:
+			log.Warn("this peer keeps its pods in spite of a fault, since no other could take them", "fault", fault.Cause)
 		case fault.Over:
 			log.Info("this peer can do its work again", "fault", fault.Cause)
 		default:

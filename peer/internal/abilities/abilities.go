@@ -9,10 +9,13 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/fence"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness/disk"
+	"github.com/rundigitalplatform/rookery/internal/placement/successor"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/roster"
@@ -36,6 +39,9 @@ type Machine struct {
 	Lease  *fence.Lease
 	Prober *network.Prober
 	Pool   func() error // why the default pool cannot be used
+	// Site is the cluster as this peer's caches have it, and Fenced tells whether a pod needs the lease.
+	Site   func() successor.Site
+	Fenced func(*corev1.Pod) bool
 }
 
 // Run probes the peer and gossips its fault, until ctx ends.
@@ -65,10 +71,10 @@ func (p Peer) diskProbes() []fitness.Probe {
 		{Path: in("volumes/replicated/pool")}, {Path: in("volumes/replicated/plain"), Grows: true},
 	}
 	return []fitness.Probe{
-		disk.Probe("its data directory", func() []disk.Place {
+		p.toleratedIfStranded(disk.Probe("its data directory", func() []disk.Place {
 			return []disk.Place{{Path: in("raft/raft.db"), Required: p.Serving() != nil, Grows: true}}
-		}),
-		disk.Probe("its volumes", func() []disk.Place { return volumes }),
+		})),
+		p.toleratedIfStranded(disk.Probe("its volumes", func() []disk.Place { return volumes })),
 		{Ability: fitness.Disk, Check: p.probePool},
 		disk.Probe("its containers", func() []disk.Place {
 			if p.Serving() == nil || p.Serving().Agent.EngineInfo().StoreDir == "" {

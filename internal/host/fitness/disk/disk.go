@@ -48,7 +48,9 @@ func Probe(of string, places func() []Place) fitness.Probe {
 			case errors.Is(err, unix.EROFS):
 				return say("is read-only", 0)
 			case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
-				return say("is full", fullAfter)
+				full := say("is full", fullAfter)
+				full.Tolerated = true
+				return full
 			case errors.Is(err, unix.ENOENT):
 				if p.Required {
 					return say("is missing: there is no "+p.Path, fullAfter)
