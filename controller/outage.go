@@ -15,6 +15,10 @@ import (
 // cannot know. A database may have to replay its log, and its machine may boot minutes later.
 const startWait = 5 * time.Minute
 
+// faultWait is startWait for a dependency that is unhealthy or keeps exiting. It may still be recovering, but Docker
+// would have started the pod at once.
+const faultWait = 2 * time.Minute
+
 // patience is how long a pod waits for its dependencies.
 type patience struct {
 	// resumes says that the pod has run before. Without it, the pod waits for ever.
@@ -27,10 +31,13 @@ type patience struct {
 
 // limit is how long the pod waits for a dependency of that standing.
 func (p patience) limit(is standing) time.Duration {
-	if p.booted && is != missing {
-		return startWait
+	switch {
+	case !p.booted || is == missing:
+		return resumeWait
+	case is == faulted:
+		return faultWait
 	}
-	return resumeWait
+	return startWait
 }
 
 // awaitsPeer tells whether a pod of the namespace is on a peer that is awaited after an outage. That time does not

@@ -62,7 +62,7 @@ func TestStartOrderAfterAReboot(t *testing.T) {
 	}{
 		{"healthy elsewhere", "b", dbHealthy, "", always(alive), 0, false},
 		{"never healthy", "b", dbStarting, "", always(alive), startWait, true},
-		{"unhealthy while it recovers", "b", dbSick, "", always(alive), startWait, true},
+		{"unhealthy while it recovers", "b", dbSick, "", always(alive), faultWait, true},
 		{"ended for good", "b", fmt.Sprintf(dbExited, 1), "", always(alive), 0, true},
 		{"on a lost peer", "b", dbHealthy, "", always(Member{Liveness: Dead}), resumeWait, true},
 		{"unknown to an island", "b", dbHealthy, "", always(island), startWait, true},
