@@ -31,12 +31,19 @@ func (b *builder) addPath(ing *networkingv1.Ingress, host string, p networkingv1
 	case r.pattern == nil && r.widens() && kind == networkingv1.PathTypeImplementationSpecific && r.path == p.Path:
 		r.pattern, r.letters = regexp.MustCompile("^"+quote(r.path)), true // nginx's location: /admin has /admin.php too
 	}
-	if slices.ContainsFunc(s.routes, func(have *route) bool { return have.exact == r.exact && have.path == r.path }) {
+	if slices.ContainsFunc(s.routes, func(have *route) bool { return b.shadows(have, r) }) {
 		b.problem(ing, "host "+orAny(host)+", path "+p.Path+": an older Ingress has it already")
 		return
 	}
 	b.stick(r, p.Path)
 	s.routes = append(s.routes, r)
+}
+
+// shadows tells whether an older route of a host gets all the requests of a newer one. A user's does not get those for the
+// site's own names.
+func (b *builder) shadows(older, newer *route) bool {
+	return older.exact == newer.exact && older.path == newer.path &&
+		(b.holders.Reserved(older.claim) == nil || b.holders.Reserved(newer.claim) != nil)
 }
 
 // widens tells whether the route is protected, and may have paths that only begin like its own. One whose prefix is

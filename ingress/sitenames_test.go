@@ -48,12 +48,14 @@ func TestAUserIsNotServedAtTheSitesNames(t *testing.T) {
 		{"rules: [{ALL}], tls: [{secretName: cert}]", "", "[2001:db8:0::7]/", " ", true},
 		{"rules: [{ALL}]", "", "/", " ", true},
 		{"rules: [{ALL}]", "rules: [{ALL}]", "192.0.2.1/", "admin ", true},
+		{"rules: [{ALL}]", "rules: [{ALL}]", "wiki.org/", "user ", true},
 		{"defaultBackend: TO", "defaultBackend: TO", "console.org/", "admin ", true},
 		{wildcard, `rules: [{host: "*.org", ALL}]`, "console.org/", "admin ", true},
 		{"defaultBackend: TO, rules: [{host: wiki.org}]", "", "192.0.2.1/", " ", false},
 		{"rules: [{host: wiki.org, ALL}]", "rules: [{ALL}]", "192.0.2.1/", "admin ", false},
 	} {
 		all := []*networkingv1.Ingress{in(t, "user", "web", tt.user), in(t, "admin", "web", tt.admin)}
+		all[1].CreationTimestamp = metav1.Unix(1, 0)
 		for name, holders := range map[string]*hosts.Holders{
 			"in turn":  userSite().Decide(hosts.Ledger{}.Next(claimsOf(all[:1]), false).Next(claimsOf(all), false), alone),
 			"upgraded": userSite().Decide(hosts.Ledger{}.Next(claimsOf(all), true), alone),
