@@ -253,6 +253,10 @@ func (w *worker) removeSandbox(ctx context.Context, trigger string) error {
 	plan.SandboxReplaced(w.pod, w.memory, old, time.Now(), w.terminated)
 	if trigger != "" {
 		plan.Reset(w.pod, w.memory, trigger)
+	} else if !w.setup.attached { // it has ended before this daemon began, as with the machine: that was no crash
+		for _, m := range w.memory {
+			m.Backoff = 0
+		}
 	}
 	w.view.sandbox, w.setup.attached = nil, false
 	return nil

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -104,6 +105,18 @@ func TestCrashBackoff(t *testing.T) {
 		w.expect("a", "Running ready=True web:running*4")
 		if n := len(w.sandboxes()[0].Containers); n != 2 {
 			t.Errorf("%d containers kept, want the present one and the one before", n)
+		}
+	})
+}
+
+func TestPowerCutsEarnNoBackoff(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.create(plainPod)
+		for cuts := 1; cuts <= 4; cuts++ {
+			w.sleep(time.Minute)
+			w.reboot()
+			w.sleep(2 * time.Second)
+			w.expect("a", fmt.Sprintf("Running ready=True web:running*%d", cuts))
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // Memory is what is remembered of a container beside what the engine says. It is
-// kept on disk, so that restart counts and backoff outlive daemon and power.
+// kept on disk, so that restart counts outlive a boot, and a backoff the daemon.
 type Memory struct {
 	Attempt int                          `json:"attempt"`         // of the newest container; -1: none yet. It is the restart count.
 	Fresh   bool                         `json:"fresh,omitempty"` // nothing was tried in the present sandbox
