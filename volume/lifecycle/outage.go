@@ -17,6 +17,13 @@ func (p *planner) awaits(g group) time.Duration {
 	return p.Peers[g[0].Primary()].Awaited
 }
 
+// missing tells whether a group's primary has not come back since an outage. It writes nothing before it has a quorum,
+// and so can say itself which copies fall behind.
+func (p *planner) missing(g group) bool {
+	primary := p.Peers[g[0].Primary()]
+	return p.Synced && primary.Awaited > 0 && !primary.Alive
+}
+
 // unplugged tells whether the pool of one of a group's volumes is away on this peer.
 func (p *planner) unplugged(g group) bool {
 	return g.any(func(r *Record) bool { return p.Unplugged[r.Name] })

@@ -60,3 +60,21 @@ func TestALateDiskIsAwaitedAfterAnOutage(t *testing.T) {
 		t.Error("a missing disk is waited for without an outage")
 	}
 }
+
+// Without its primary, a copy that has left the set never gets back into it, and the volume would wait for ever.
+func TestACopyStaysInSyncWhenItsPeerStopsDuringTheWait(t *testing.T) {
+	for name, tt := range map[string]struct {
+		primary Peer
+		stays   bool
+	}{
+		"its primary is missing":     {Peer{Dead: true, Awaited: time.Minute}, true},
+		"its primary is back":        {Peer{Alive: true, Awaited: time.Minute}, false},
+		"there has been no blackout": {Peer{Alive: true, Ready: true}, false},
+	} {
+		v := pair("h2")
+		v.Peers["h1"], v.Stopping = tt.primary, true
+		if actions := Plan(v); (len(actions) == 0) != tt.stays {
+			t.Errorf("%s: the peer plans %+v", name, actions)
+		}
+	}
+}

@@ -15,14 +15,15 @@ func (p *planner) secondary(g group) {
 	if !p.Synced && !p.Stopping {
 		return
 	}
+	// A peer that is stopped may be the last one that can write. It cannot know what its primary does from now on.
+	stopping := p.Stopping && !p.missing(g)
 	var changed []Record
 	for _, r := range g {
 		if r.Frozen || r.Unwatched || p.joint[r.Name] {
 			continue
 		}
-		// A peer that is stopped may be the last one that can write. It cannot know what its primary does from now on.
-		stopped := p.Stopping && (slices.Contains(r.Copies, p.Self) || slices.Contains(r.Stopped, p.Self))
-		good := !p.Stopping && !p.Broken && r.Recent(p.Local[r.Name].Head)
+		stopped := stopping && (slices.Contains(r.Copies, p.Self) || slices.Contains(r.Stopped, p.Self))
+		good := !stopping && !p.Broken && r.Recent(p.Local[r.Name].Head)
 		if stopped != slices.Contains(r.Stopped, p.Self) || !good && slices.Contains(r.InSync, p.Self) {
 			next := *r
 			next.Stopped, next.InSync = with(r.Stopped, p.Self, stopped), with(r.InSync, p.Self, false)
