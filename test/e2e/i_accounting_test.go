@@ -123,7 +123,7 @@ func checkQoS(t *testing.T, api kubernetes.Interface, run func(argv ...string) (
 
 // checkAllocatable waits until the Node offers what it has except what is reserved, and
 // memory and disk at which pods would be evicted: so many bytes of the one, a hundredth of
-// the other.
+// the other up to 256 MiB.
 func checkAllocatable(t *testing.T, api kubernetes.Interface, cpu, memory string, memoryKept int64) {
 	t.Helper()
 	cpuReserved, memoryReserved := resource.MustParse(cpu), resource.MustParse(memory)
@@ -133,13 +133,14 @@ func checkAllocatable(t *testing.T, api kubernetes.Interface, cpu, memory string
 			return err
 		}
 		has, offers := node.Status.Capacity, node.Status.Allocatable
+		disk := has.StorageEphemeral().Value()
 		for _, tt := range []struct {
 			name       corev1.ResourceName
 			have, want int64
 		}{
 			{corev1.ResourceCPU, offers.Cpu().MilliValue(), has.Cpu().MilliValue() - cpuReserved.MilliValue()},
 			{corev1.ResourceMemory, offers.Memory().Value(), has.Memory().Value() - memoryReserved.Value() - memoryKept},
-			{corev1.ResourceEphemeralStorage, offers.StorageEphemeral().Value(), has.StorageEphemeral().Value() - int64(float64(has.StorageEphemeral().Value())*0.01)},
+			{corev1.ResourceEphemeralStorage, offers.StorageEphemeral().Value(), disk - min(int64(float64(disk)*0.01), 256<<20)},
 		} {
 			if tt.have != tt.want || tt.have <= 0 {
 				return fmt.Errorf("of %s the node has %v and offers %d, want %d", tt.name, has[tt.name], tt.have, tt.want)
