@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kruntime "k8s.io/apimachinery/pkg/runtime"
 	ktesting "k8s.io/client-go/testing"
+
+	"github.com/rundigitalplatform/rookery/runtime"
+	"github.com/rundigitalplatform/rookery/runtime/memory"
 )
 
 func TestWaitingReasons(t *testing.T) {
@@ -79,6 +84,33 @@ spec:
 		w.sleep(2 * time.Minute)
 		if data, err := os.ReadFile(file); err != nil || string(data) != "2" {
 			t.Errorf("volume holds %q (%v), want the new value", data, err)
+		}
+	})
+}
+
+func TestAPodStartsWithTheSecretThatWasJustChanged(t *testing.T) {
+	inWorld(t, func(w *world) {
+		secrets := w.client.CoreV1().Secrets("default")
+		secret := &v1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "s", Namespace: "default"}}
+		if _, err := secrets.Create(t.Context(), secret, metav1.CreateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{"old", "new"} {
+			secret.Data = map[string][]byte{"PASSWORD": []byte(name)}
+			if _, err := secrets.Update(t.Context(), secret, metav1.UpdateOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			w.mu.Lock()
+			w.script[name] = func(ctx context.Context, p memory.Process) int {
+				if !slices.Contains(p.Spec.Env, runtime.EnvVar{Name: "PASSWORD", Value: name}) {
+					t.Errorf("pod %s has %v", name, p.Spec.Env)
+				}
+				return untilStopped(ctx, p)
+			}
+			w.mu.Unlock()
+			w.create(fmt.Sprintf(`{metadata: {name: %s}, spec: {containers: [
+				{name: %[1]s, image: "localhost/hello:1", envFrom: [{secretRef: {name: s}}]}]}}`, name))
+			w.expect(name, "Running ready=True "+name+":running")
 		}
 	})
 }

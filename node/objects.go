@@ -39,12 +39,11 @@ type objects struct {
 
 type cached struct {
 	object any
-	err    error // NotFound
-	until  time.Time
+	err    error     // NotFound
+	at     time.Time // when it was asked for, or a watch told of it
 }
 
-// objectLife is how long an answer serves: longer than a burst of starts, shorter
-// than a person waits who changed a ConfigMap and restarts a pod.
+// objectLife is how long an answer serves: longer than a burst of starts.
 const objectLife = 2 * time.Second
 
 func newObjects(client kubernetes.Interface, dir func(types.UID) string, secrets value.Transformer) *objects {
@@ -62,9 +61,9 @@ func (o *objects) news(key objectKey, object any) {
 		maps.DeleteFunc(o.cache, func(k objectKey, _ cached) bool { return k.kind == trustBundleKind })
 	case object == nil:
 		gone := apierrors.NewNotFound(schema.GroupResource{Resource: key.kind + "s"}, key.name)
-		o.cache[key] = cached{err: gone, until: time.Now().Add(objectLife)}
+		o.cache[key] = cached{err: gone, at: time.Now()}
 	default:
-		o.cache[key] = cached{object: object, until: time.Now().Add(objectLife)}
+		o.cache[key] = cached{object: object, at: time.Now()}
 	}
 }
 
@@ -73,10 +72,19 @@ type podObjects struct {
 	*objects
 	ctx context.Context
 	uid types.UID
+	// since is the time from which a shared answer has to be.
+	since time.Time
 }
 
 func (o *objects) forPod(ctx context.Context, uid types.UID) podObjects {
-	return podObjects{o, ctx, uid}
+	return podObjects{objects: o, ctx: ctx, uid: uid}
+}
+
+// current takes no answer from before the call. An environment needs that: no watch corrects it later, and a script
+// restarts a pod right after it has changed the Secret.
+func (p podObjects) current() podObjects {
+	p.since = time.Now()
+	return p
 }
 
 // ConfigMap implements spec.Sources.
@@ -124,7 +132,7 @@ func get[T any](p podObjects, kind, namespace, name string, ask func() (*T, erro
 	have, ok := p.cache[key]
 	seq := p.seq
 	p.mu.Unlock()
-	if !ok || now.After(have.until) {
+	if !ok || now.Sub(have.at) > objectLife || have.at.Before(p.since) {
 		object, err := allowed(p.ctx, ask)
 		if err != nil && !apierrors.IsNotFound(err) {
 			kept, keptErr := load[T](p, kind, name)
@@ -136,10 +144,10 @@ func get[T any](p podObjects, kind, namespace, name string, ask func() (*T, erro
 			}
 			return kept, nil
 		}
-		have = cached{object, err, now.Add(objectLife)}
+		have = cached{object, err, now}
 		p.mu.Lock()
 		for k, c := range p.cache {
-			if now.After(c.until) {
+			if now.Sub(c.at) > objectLife {
 				delete(p.cache, k)
 			}
 		}

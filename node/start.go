@@ -206,7 +206,7 @@ func (w *worker) translate(ctx context.Context, pod *v1.Pod, c *v1.Container, fr
 	if err := w.checkOptions(pod); err != nil {
 		return runtime.ContainerSpec{}, err
 	}
-	objects, info := w.a.objects.forPod(ctx, pod.UID), w.info()
+	objects, info := w.a.objects.forPod(ctx, pod.UID).current(), w.info()
 	info.EnvFile = func(ref *v1.FileKeySelector) (string, error) { return w.a.mounts.EnvFile(pod, ref) }
 	info.DeviceEnv = from.devices.Env
 	env, err := spec.Env(pod, c, info, objects)
