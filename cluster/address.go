@@ -1,14 +1,13 @@
 package cluster
 
 import (
+	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 
-	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // ErrNoAddress says that the machine has no address by which others could reach it.
@@ -19,23 +18,41 @@ func FixedAddress(a netip.Addr) func(netip.Addr, []netip.AddrPort) (netip.Addr, 
 	return func(netip.Addr, []netip.AddrPort) (netip.Addr, error) { return a, nil }
 }
 
+// Devices are a machine's network devices, among whose addresses a peer finds its own.
+type Devices struct {
+	Sockets sockets.Stack  // nil: this machine's
+	Own     []netip.Prefix // the cluster's networks, whose addresses are not the machine's
+}
+
+// Advertiser is [Devices.Advertiser] of this machine.
+func Advertiser(preferred netip.Addr, own []netip.Prefix) func(current netip.Addr, towards []netip.AddrPort) (netip.Addr, error) {
+	return Devices{Own: own}.Advertiser(preferred)
+}
+
+// Addresses is [Devices.Addresses] of this machine.
+func Addresses(own []netip.Prefix) ([]netip.Addr, error) { return Devices{Own: own}.Addresses() }
+
+// OtherAddress is [Devices.OtherAddress] of this machine.
+func OtherAddress(a, current netip.Addr, own []netip.Prefix) (netip.Addr, error) {
+	return Devices{Own: own}.OtherAddress(a, current)
+}
+
 // Advertiser finds the address by itself. The current one stays as long as the
 // machine has it, so that a second interface does not make it flap; else it is the
 // one from which the kernel reaches a known peer; else preferred, if the machine has that;
 // else the first global one of the IP family of the current one, or of preferred; of any,
 // IPv4 first, if neither is valid. Where a machine has none yet, as before a router is up, it is
-// preferred at first. Addresses within own, the cluster's networks, are not
-// the machine's. No packet is sent. [ErrNoAddress].
-func Advertiser(preferred netip.Addr, own []netip.Prefix) func(current netip.Addr, towards []netip.AddrPort) (netip.Addr, error) {
+// preferred at first. No packet is sent. [ErrNoAddress].
+func (d Devices) Advertiser(preferred netip.Addr) func(current netip.Addr, towards []netip.AddrPort) (netip.Addr, error) {
 	return func(current netip.Addr, towards []netip.AddrPort) (netip.Addr, error) {
-		ours, err := localAddresses(own)
+		ours, err := d.list()
 		if err != nil {
 			return netip.Addr{}, err
 		}
 		if ours.has(current) {
 			return current, nil
 		}
-		if a := ours.towards(towards); a.IsValid() {
+		if a := ours.towards(sockets.OrKernel(d.Sockets), towards); a.IsValid() {
 			return a, nil
 		}
 		if ours.has(preferred) {
@@ -58,27 +75,25 @@ func Advertiser(preferred netip.Addr, own []netip.Prefix) func(current netip.Add
 }
 
 // AddressTowards is the one from which the kernel reaches the first of towards that it has
-// a route to; zero if it has none to any. Own as for [Advertiser]. No packet is sent.
+// a route to; zero if it has none to any. own is [Devices.Own]. No packet is sent.
 func AddressTowards(towards []netip.AddrPort, own []netip.Prefix) (netip.Addr, error) {
-	ours, err := localAddresses(own)
+	ours, err := Devices{Own: own}.list()
 	if err != nil {
 		return netip.Addr{}, err
 	}
-	return ours.towards(towards), nil
+	return ours.towards(sockets.Kernel{}, towards), nil
 }
 
-// Addresses are the machine's global and unique local ones that are there to stay, IPv4
-// first. Own as for [Advertiser].
-func Addresses(own []netip.Prefix) ([]netip.Addr, error) {
-	ours, err := localAddresses(own)
+// Addresses are the machine's global and unique local ones that are there to stay, IPv4 first.
+func (d Devices) Addresses() ([]netip.Addr, error) {
+	ours, err := d.list()
 	return ours.lasting(), err
 }
 
 // OtherAddress is the machine's address of the other IP family than a, on the device that
-// has a; zero if there is none. The current one stays while it is that; zero: none is known
-// yet. Own as for [Advertiser].
-func OtherAddress(a, current netip.Addr, own []netip.Prefix) (netip.Addr, error) {
-	ours, err := localAddresses(own)
+// has a; zero if there is none. The current one stays while it is that; zero: none is known yet.
+func (d Devices) OtherAddress(a, current netip.Addr) (netip.Addr, error) {
+	ours, err := d.list()
 	if err != nil {
 		return netip.Addr{}, err
 	}
@@ -96,39 +111,16 @@ type local struct {
 
 type locals []local
 
-// localAddresses lists those outside own, IPv4 first.
-func localAddresses(own []netip.Prefix) (locals, error) {
-	var out locals
-	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
-		list, err := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, family) })
-		if err != nil {
-			return nil, fmt.Errorf("list network addresses: %w", err)
-		}
-		for _, x := range list {
-			a, ok := netip.AddrFromSlice(x.IP)
-			a = a.Unmap()
-			inside := func(p netip.Prefix) bool { return p.Contains(a) }
-			if !ok || !a.IsGlobalUnicast() || slices.ContainsFunc(own, inside) {
-				continue
-			}
-			if a.Is6() && x.Flags&(unix.IFA_F_TENTATIVE|unix.IFA_F_DADFAILED) != 0 {
-				continue // perhaps another machine's
-			}
-			out = append(out, local{a, x.LinkIndex, a.Is6() && x.Flags&(unix.IFA_F_TEMPORARY|unix.IFA_F_DEPRECATED) != 0})
+// list returns the addresses outside the cluster's own networks, IPv4 first.
+func (d Devices) list() (out locals, _ error) {
+	all, err := sockets.OrKernel(d.Sockets).Addresses()
+	for _, x := range all {
+		inside := func(p netip.Prefix) bool { return p.Contains(x.Addr()) }
+		if x.Addr().IsGlobalUnicast() && !x.Tentative && !slices.ContainsFunc(d.Own, inside) {
+			out = append(out, local{x.Addr(), x.Link, x.Temporary})
 		}
 	}
-	return out, nil
-}
-
-// dump asks again when the list changed meanwhile, as it does while pods are made. Of a list
-// that never stays the same, what was there last is good enough: it is looked at again soon.
-func dump[T any](list func() ([]T, error)) (out []T, err error) {
-	for range 10 { // changes come in bursts; ten whole lists outlast one
-		if out, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
-			return out, err
-		}
-	}
-	return out, nil
+	return out, err
 }
 
 func (l locals) has(a netip.Addr) bool {
@@ -170,9 +162,9 @@ func (l locals) other(a, current netip.Addr) netip.Addr {
 }
 
 // towards asks the kernel: a UDP socket that is connected sends nothing.
-func (l locals) towards(peers []netip.AddrPort) netip.Addr {
+func (l locals) towards(stack sockets.Stack, peers []netip.AddrPort) netip.Addr {
 	for _, p := range peers {
-		c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(p))
+		c, err := stack.Dial(context.Background(), net.Dialer{}, "udp", p.String())
 		if err != nil {
 			continue // no route to this one; the next may have one
 		}

@@ -7,15 +7,17 @@ import (
 	"crypto/cipher"
 	"crypto/hkdf"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
 	"time"
 
-	"github.com/vishvananda/netlink"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // A peer that misses others calls on the LAN, by a datagram to all that are there: where a new router has given all
@@ -116,7 +118,7 @@ func (m *Members) callOut() error {
 	if err != nil {
 		return err
 	}
-	to, err := everybody(at)
+	to, err := everybody(m.cfg.Sockets, at)
 	if err != nil || !to.IsValid() {
 		return err
 	}
@@ -125,34 +127,20 @@ func (m *Members) callOut() error {
 }
 
 // everybody is the address of all machines on the link that has ours; not valid if it has nobody else.
-func everybody(ours netip.Addr) (netip.Addr, error) {
-	family := netlink.FAMILY_V4
-	if ours.Is6() {
-		family = netlink.FAMILY_V6
+func everybody(stack sockets.Stack, ours netip.Addr) (netip.Addr, error) {
+	all, err := stack.Addresses()
+	i := slices.IndexFunc(all, func(x sockets.Address) bool { return x.Addr() == ours })
+	switch {
+	case i < 0:
+		return netip.Addr{}, err
+	case ours.Is6():
+		return netip.MustParseAddr("ff02::1").WithZone(strconv.Itoa(all[i].Link)), nil
+	case all[i].Bits() > 30:
+		return netip.Addr{}, nil
 	}
-	list, err := dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, family) })
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("list network addresses: %w", err)
-	}
-	for _, x := range list {
-		if a, ok := netip.AddrFromSlice(x.IP); !ok || a.Unmap() != ours {
-			continue
-		}
-		if ours.Is6() {
-			return netip.MustParseAddr("ff02::1").WithZone(strconv.Itoa(x.LinkIndex)), nil
-		}
-		ones, bits := x.Mask.Size()
-		if bits-ones < 2 {
-			return netip.Addr{}, nil
-		}
-		all := x.IP.To4().Mask(x.Mask)
-		for i := range all {
-			all[i] |= ^x.Mask[len(x.Mask)-len(all)+i]
-		}
-		to, _ := netip.AddrFromSlice(all)
-		return to, nil
-	}
-	return netip.Addr{}, nil
+	broadcast := ours.As4()
+	binary.BigEndian.PutUint32(broadcast[:], binary.BigEndian.Uint32(broadcast[:])|math.MaxUint32>>all[i].Bits())
+	return netip.AddrFrom4(broadcast), nil
 }
 
 // seeds are the addresses of the hosts that the configuration names, with our gossip port, but for those where a

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 func TestCalls(t *testing.T) {
@@ -48,7 +50,7 @@ func TestCalls(t *testing.T) {
 
 func TestEverybody(t *testing.T) {
 	for ours, want := range map[string]string{"127.0.0.1": "127.255.255.255", "192.0.2.1": "invalid IP"} {
-		if to, err := everybody(netip.MustParseAddr(ours)); err != nil || to.String() != want {
+		if to, err := everybody(sockets.Kernel{}, netip.MustParseAddr(ours)); err != nil || to.String() != want {
 			t.Errorf("from %s: %s, %v, want %s", ours, to, err, want)
 		}
 	}

@@ -211,7 +211,7 @@ func (c *clones) write(file string, at netip.AddrPort) error {
 func (p *Port) askOwnKey(ctx context.Context, at netip.AddrPort, own claim) (a reachAnswer, err error) {
 	dialling, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	plain, err := dialTCP(dialling, at.String())
+	plain, err := p.dialTCP(dialling, at.String())
 	if err != nil {
 		return a, err
 	}

@@ -89,9 +89,9 @@ func (k *Keepers) avoid(ctx context.Context, name string) {
 		if !m.State.Up() || m.Hidden && k.port.Linked(name) || passed >= linkSteady || relay == "" && pause > 0 && !k.doubtful(m) {
 			return
 		}
-		if passed++; linkFails(ctx, m.APIAddr(), linkTries) {
+		if passed++; k.port.linkFails(ctx, m.APIAddr(), linkTries) {
 			// The second test also tells a broken link from a peer that has come back meanwhile.
-			if via := k.findRelay(ctx, name, relay); via != "" && (relay != "" || linkFails(ctx, m.APIAddr(), confirmTries)) {
+			if via := k.findRelay(ctx, name, relay); via != "" && (relay != "" || k.port.linkFails(ctx, m.APIAddr(), confirmTries)) {
 				k.port.setRelay(name, via)
 			}
 			passed = 0
@@ -103,14 +103,14 @@ func (k *Keepers) avoid(ctx context.Context, name string) {
 }
 
 // linkFails tells whether a quarter of so many connections fail.
-func linkFails(ctx context.Context, addr string, count int) bool {
+func (p *Port) linkFails(ctx context.Context, addr string, count int) bool {
 	ctx, cancel := context.WithTimeout(ctx, linkTime)
 	defer cancel()
 	var failed atomic.Int32
 	var tries sync.WaitGroup
 	for range count {
 		tries.Go(func() {
-			if conn, err := dialTCP(ctx, addr); err == nil {
+			if conn, err := p.dialTCP(ctx, addr); err == nil {
 				conn.Close()
 			} else {
 				failed.Add(1)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster/lobby"
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // acceptAgain is the pause after a connection could not be taken: the process has
@@ -35,7 +36,8 @@ const streamsBytes = 2 << 20
 // 64 kB for every packet, which is three quarters of the garbage of an idle peer; this one
 // reads into one buffer and hands on copies.
 type transport struct {
-	udp     *net.UDPConn
+	stack   sockets.Stack
+	udp     net.PacketConn
 	tcp     net.Listener
 	links   links // nil: none
 	log     *slog.Logger
@@ -58,21 +60,21 @@ type links interface {
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
 // newTransport listens; the caller shuts it down. hear is given each datagram, and says whether it was meant for it.
-func newTransport(bind netip.AddrPort, links links, hear func([]byte) bool, log *slog.Logger) (*transport, error) {
-	tcp, err := listenTCP(net.TCPAddrFromAddrPort(bind).String())
+func newTransport(cfg *MembersConfig, links links, hear func([]byte) bool) (*transport, error) {
+	tcp, err := listenTCP(cfg.Sockets, cfg.Bind.String())
 	if err != nil {
 		return nil, fmt.Errorf("listen for gossip: %w", err)
 	}
-	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(bind))
+	udp, err := cfg.Sockets.ListenPacket(context.Background(), net.ListenConfig{}, "udp", cfg.Bind.String())
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for gossip: %w", err), tcp.Close())
 	}
 	t := &transport{
-		udp: udp, tcp: tcp, links: links, hear: hear, log: log,
+		stack: cfg.Sockets, udp: udp, tcp: tcp, links: links, hear: hear, log: cfg.Log,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), closed: make(chan struct{}),
 	}
 	if err := enlarge(udp); err != nil {
-		log.Warn("gossip has a small receive buffer; packets may be lost in a burst", "err", err)
+		t.log.Warn("gossip has a small receive buffer; packets may be lost in a burst", "err", err)
 	}
 	t.wg.Go(t.receive)
 	t.wg.Go(t.accept)
@@ -80,8 +82,9 @@ func newTransport(bind netip.AddrPort, links links, hear func([]byte) bool, log 
 }
 
 // enlarge asks for less each time until the kernel accepts.
-func enlarge(c *net.UDPConn) (err error) {
-	for size := receiveBuffer; size > 0; size /= 2 {
+func enlarge(conn net.PacketConn) (err error) {
+	c, ofKernel := conn.(*net.UDPConn)
+	for size := receiveBuffer; ofKernel && size > 0; size /= 2 {
 		if err = c.SetReadBuffer(size); err == nil {
 			return nil
 		}
@@ -92,7 +95,7 @@ func enlarge(c *net.UDPConn) (err error) {
 func (t *transport) receive() {
 	buf := make([]byte, reverse.LargestPacket)
 	for {
-		n, from, err := t.udp.ReadFromUDPAddrPort(buf)
+		n, from, err := t.udp.ReadFrom(buf)
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
@@ -102,7 +105,7 @@ func (t *transport) receive() {
 		case n == 0, t.hear(buf[:n]):
 			continue
 		}
-		t.packet(slices.Clone(buf[:n]), net.UDPAddrFromAddrPort(from))
+		t.packet(slices.Clone(buf[:n]), from)
 	}
 }
 
@@ -171,7 +174,7 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, fmt.Errorf("gossip to %s: %w", addr, err)
 	}
-	_, err = t.udp.WriteToUDPAddrPort(b, to)
+	_, err = t.udp.WriteTo(b, net.UDPAddrFromAddrPort(to))
 	return time.Now(), err
 }
 
@@ -196,12 +199,11 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Durat
 	if err == nil || ctx.Err() != nil {
 		return conn, err
 	}
-	var d net.Dialer // the connection ends, or is needed no more
-	return d.DialContext(ctx, "tcp", to.Addr)
+	return t.stack.Dial(ctx, net.Dialer{}, "tcp", to.Addr) // the connection ends, or is needed no more
 }
 
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	return net.DialTimeout("tcp", addr, timeout)
+	return t.stack.Dial(context.Background(), net.Dialer{Timeout: timeout}, "tcp", addr)
 }
 
 // Shutdown returns when nothing listens any more. Idempotent.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // JoinOptions is what a machine says of itself when it joins.
@@ -33,6 +34,8 @@ type JoinOptions struct {
 	Keys func(encoded []byte) error
 	// Settings does the same with the site's settings. nil: they are not kept.
 	Settings func(encoded []byte) error
+	// Sockets are the machine's; nil: the kernel's.
+	Sockets sockets.Stack
 }
 
 // Joined is what a join gives: the identity, which is on disk, and the records.
@@ -99,7 +102,7 @@ func Join(ctx context.Context, host, token string, o JoinOptions) (*Joined, erro
 	if err != nil {
 		return nil, err
 	}
-	conn, err := dialPinned(ctx, addr, tok.Pin)
+	conn, err := dialPinned(ctx, sockets.OrKernel(o.Sockets), addr, tok.Pin)
 	if err != nil {
 		return nil, err
 	}
@@ -144,17 +147,22 @@ func localAddr(c net.Conn) netip.Addr {
 	return netip.Addr{}
 }
 
-func dialPinned(ctx context.Context, addr string, pin [identity.PinSize]byte) (net.Conn, error) {
-	d := tls.Dialer{
-		NetDialer: &net.Dialer{Timeout: 10 * time.Second},
-		Config: &tls.Config{
-			MinVersion:         tls.VersionTLS13,
-			NextProtos:         []string{"http/1.1"},
+func dialPinned(ctx context.Context, stack sockets.Stack, addr string, pin [identity.PinSize]byte) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	host, _, _ := net.SplitHostPort(addr) // it is from [ParseHost]
+	var conn *tls.Conn
+	plain, err := stack.Dial(ctx, net.Dialer{}, "tcp", addr)
+	if err == nil {
+		conn = tls.Client(plain, &tls.Config{
+			MinVersion: tls.VersionTLS13, NextProtos: []string{"http/1.1"}, ServerName: host,
 			InsecureSkipVerify: true, // VerifyConnection does better than names and dates
 			VerifyConnection:   func(cs tls.ConnectionState) error { return identity.VerifyPinned(&cs, pin) },
-		},
+		})
+		if err = conn.HandshakeContext(ctx); err != nil {
+			plain.Close()
+		}
 	}
-	conn, err := d.DialContext(ctx, "tcp", addr)
 	switch {
 	case errors.Is(err, identity.ErrPin), errors.Is(err, identity.ErrNotPeer):
 		return nil, fmt.Errorf("join %s: %w", addr, ErrTokenForeign)

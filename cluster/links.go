@@ -11,6 +11,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster/lobby"
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // errNoLink says that a peer keeps no connection to here.
@@ -56,30 +57,14 @@ func (p *Port) link(name string) *reverse.Caller {
 const notSent = 16 << 10
 
 // shortenQueue sets notSent.
-func shortenQueue(conn net.Conn) error { return setTCP(conn, unix.TCP_NOTSENT_LOWAT, notSent) }
+func shortenQueue(conn net.Conn) error {
+	return sockets.SetTCP(lobby.Unwrap(conn), unix.TCP_NOTSENT_LOWAT, notSent)
+}
 
 // unheard is how long a connection between peers lives on while the other end acknowledges nothing:
 // TCP alone tries for a quarter of an hour, and after a cable was out for a minute waits another for
 // its next try; with an address that its machine has lost it tries in vain.
 const unheard = 10 * time.Second
-
-// notForever sets unheard.
-func notForever(conn net.Conn) error {
-	return setTCP(conn, unix.TCP_USER_TIMEOUT, int(unheard.Milliseconds()))
-}
-
-// setTCP sets an option of a connection that is the kernel's; others have none.
-func setTCP(conn net.Conn, option, value int) error {
-	tcp, ok := lobby.Unwrap(conn).(*net.TCPConn)
-	if !ok {
-		return nil
-	}
-	raw, err := tcp.SyscallConn()
-	if err != nil {
-		return err
-	}
-	return setRawTCP(raw, option, value)
-}
 
 // serveLink holds a connection that a peer keeps. The newest one of a peer counts: an older one is
 // of a daemon that was restarted, or went with its address, and is closed.
@@ -196,7 +181,7 @@ func (p *Port) direct(name string) (all []way) {
 		all = append(all, func(ctx context.Context) (net.Conn, error) {
 			doubt := func() { p.undialled.Store(name, true) }
 			defer time.AfterFunc(linkTime, doubt).Stop()
-			conn, err := dialTCP(ctx, addr)
+			conn, err := p.dialTCP(ctx, addr)
 			if err != nil {
 				doubt()
 			}
@@ -206,7 +191,6 @@ func (p *Port) direct(name string) (all []way) {
 	return all
 }
 
-func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
-	d := net.Dialer{KeepAlive: 15 * time.Second}
-	return d.DialContext(ctx, "tcp", addr)
+func (p *Port) dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	return p.cfg.Sockets.Dial(ctx, net.Dialer{KeepAlive: 15 * time.Second}, "tcp", addr)
 }

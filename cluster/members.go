@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
 )
 
@@ -50,6 +51,8 @@ type MembersConfig struct {
 	// Applied returns our applied Raft index, which others see as Member.Index; may be nil.
 	Applied func() uint64
 	Log     *slog.Logger
+	// Sockets are the machine's; nil: the kernel's.
+	Sockets sockets.Stack
 }
 
 // Members is the gossip of one peer: who is here, and where. Any method may be
@@ -92,6 +95,7 @@ func NewMembers(cfg MembersConfig) (*Members, error) {
 	if !cfg.Bind.IsValid() {
 		cfg.Bind = netip.AddrPortFrom(netip.IPv4Unspecified(), DefaultGossipPort)
 	}
+	cfg.Sockets = sockets.OrKernel(cfg.Sockets)
 	if err := cfg.checkRemoved(); err != nil {
 		return nil, err
 	}
@@ -102,9 +106,9 @@ func NewMembers(cfg MembersConfig) (*Members, error) {
 	m := &Members{cfg: cfg, table: newMemberTable(cfg.Name), started: time.Now(), keyring: keyring, heard: map[string]netip.AddrPort{}}
 	m.transport = func() (memberlist.Transport, error) {
 		if cfg.Links == nil {
-			return newTransport(cfg.Bind, nil, m.hear, cfg.Log)
+			return newTransport(&cfg, nil, m.hear)
 		}
-		return newTransport(cfg.Bind, cfg.Links, m.hear, cfg.Log)
+		return newTransport(&cfg, cfg.Links, m.hear)
 	}
 	m.rejoin, m.clones = newRejoiner(m), newClones(m)
 	if cfg.Links != nil {

@@ -2,11 +2,12 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"net"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // A path may drop large packets silently, and peers must talk before they can measure it. So their packets fit into
@@ -19,16 +20,10 @@ const (
 )
 
 // listenTCP listens for connections whose segments are at most maxSegment, in both directions.
-func listenTCP(addr string) (net.Listener, error) {
+func listenTCP(stack sockets.Stack, addr string) (net.Listener, error) {
 	lc := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) error {
-		return setRawTCP(raw, unix.TCP_MAXSEG, maxSegment)
+		return sockets.SetRawTCP(raw, unix.TCP_MAXSEG, maxSegment)
 	}}
 	lc.SetMultipathTCP(false) // which lacks the option on most kernels
-	return lc.Listen(context.Background(), "tcp", addr)
-}
-
-func setRawTCP(raw syscall.RawConn, option, value int) error {
-	var refused error
-	err := raw.Control(func(fd uintptr) { refused = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, option, value) })
-	return errors.Join(err, refused)
+	return stack.Listen(context.Background(), lc, "tcp", addr)
 }

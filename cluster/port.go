@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/lobby"
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // Protocols between peers, by ALPN.
@@ -60,6 +61,8 @@ type PortConfig struct {
 	Console func(*tls.ClientHelloInfo) *tls.Certificate
 	// Alone refuses all other peers, and tells none that it has been removed. It is for a copy of a cluster that still runs.
 	Alone bool
+	// Sockets are the machine's; nil: the kernel's.
+	Sockets sockets.Stack
 }
 
 // Port is the one TCP port of a peer: TLS, told apart by ALPN. Raft and store
@@ -92,7 +95,8 @@ func Listen(cfg PortConfig) (*Port, error) {
 	if cfg.Listen == "" {
 		cfg.Listen = fmt.Sprintf(":%d", DefaultPort)
 	}
-	ln, err := listenTCP(cfg.Listen)
+	cfg.Sockets = sockets.OrKernel(cfg.Sockets)
+	ln, err := listenTCP(cfg.Sockets, cfg.Listen)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("port %s is in use by another program (perhaps Rookery runs already, or another Kubernetes): "+
 			"stop it (see `ss -tlnp`), or choose another port: %w", cfg.Listen, err)

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/cluster/lobby"
 )
 
 // peerConn is a connection with a peer that is closed when the peer is removed.
@@ -29,7 +31,7 @@ func (p *Port) track(tc *tls.Conn, name, fp string) *peerConn {
 	c := &peerConn{Conn: tc, port: p, name: name, fingerprint: fp}
 	// Who reads logs may stop for a while, also through a relay.
 	if protocol := tc.ConnectionState().NegotiatedProtocol; betweenPeers(protocol) && protocol != protocolRelay {
-		if err := notForever(tc.NetConn()); err != nil {
+		if err := p.cfg.Sockets.SetUserTimeout(lobby.Unwrap(tc.NetConn()), unheard); err != nil {
 			p.cfg.Log.Warn("a connection may outlive the other end by minutes", "peer", name, "err", err)
 		}
 	}

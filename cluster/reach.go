@@ -156,7 +156,7 @@ func (p *Port) reach(ctx context.Context, name string, from netip.Addr, q reachQ
 	}
 	port, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	plain, err := dialTCP(port, netip.AddrPortFrom(q.Address, q.Port).String())
+	plain, err := p.dialTCP(port, netip.AddrPortFrom(q.Address, q.Port).String())
 	if err != nil {
 		return err
 	}
@@ -165,8 +165,8 @@ func (p *Port) reach(ctx context.Context, name string, from netip.Addr, q reachQ
 		return err
 	}
 	conn.Close()
-	d := net.Dialer{Timeout: reachTimeout}
-	gossip, err := d.DialContext(ctx, "tcp", netip.AddrPortFrom(q.Address, q.GossipPort).String())
+	at := netip.AddrPortFrom(q.Address, q.GossipPort)
+	gossip, err := p.cfg.Sockets.Dial(ctx, net.Dialer{Timeout: reachTimeout}, "tcp", at.String())
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // Config says what to serve and where. It is copied by [New].
@@ -57,6 +59,8 @@ type Config struct {
 	Metrics *Metrics
 	// Logger is required.
 	Logger *slog.Logger
+	// Sockets are those that the server listens on; nil: the kernel's.
+	Sockets sockets.Stack
 }
 
 func (c Config) withDefaults() Config {

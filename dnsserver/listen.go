@@ -146,10 +146,10 @@ func (s *Server) bind(ctx context.Context, network string, addr netip.AddrPort, 
 		var err error
 		if network == "udp" {
 			srv.ReadTimeout = time.Hour // nothing is due when no packet comes
-			srv.PacketConn, err = lc.ListenPacket(ctx, network, addr.String())
+			srv.PacketConn, err = s.sockets.ListenPacket(ctx, lc, network, addr.String())
 		} else {
 			var l net.Listener
-			if l, err = lc.Listen(ctx, network, addr.String()); err == nil {
+			if l, err = s.sockets.Listen(ctx, lc, network, addr.String()); err == nil {
 				srv.Listener = netutil.LimitListener(l, maxConns)
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // maxUDP is the largest answer sent by udp: what fits every path unfragmented
@@ -26,6 +27,7 @@ const maxChase = 8
 
 // Server is the DNS server of one peer. Make it with [New].
 type Server struct {
+	sockets   sockets.Stack
 	addrs     []netip.AddrPort
 	zone      zone
 	lan       lanZone
@@ -60,7 +62,7 @@ func New(cfg Config) (*Server, error) {
 	return &Server{
 		addrs: cfg.sockets(), zone: z, lan: lanZone{LAN: cfg.LAN, source: cfg.Source}, clients: clients{networks: cfg.Networks, lan: cfg.LAN},
 		forward: forward, lookAgain: ownEvery, limit: newLimiter(cfg.LAN.Rate), metrics: cfg.Metrics, logger: cfg.Logger,
-		networks: networks, await: cfg.AwaitSource,
+		sockets: sockets.OrKernel(cfg.Sockets), networks: networks, await: cfg.AwaitSource,
 		forPods: &podForwarder{pods: cfg.Pods, names: networks, machine: forward, self: z.self, busy: map[string]int{}},
 	}, nil
 }

@@ -38,7 +38,8 @@ func (s System) FolderPause() (p FolderPause, err error) {
 	return p, err
 }
 
-func (s System) isolate(until time.Duration) error { return s.store(isolatedFile, until) }
+// Isolate implements Isolator.
+func (s System) Isolate(until time.Duration) error { return s.store(isolatedFile, until) }
 
 // folderGuard is the part of the guard that pauses folders. It runs beside [Watch], so it never delays the pods' pause.
 type folderGuard struct {
@@ -100,7 +101,7 @@ func (g *folderGuard) follow() (wake time.Duration, err error) {
 		return now + every, err
 	}
 	err = unlessGone(g.load(isolatedFile, &isolated))
-	wanted := pausedFolders(o, isolated, now)
+	wanted := o.PausedFolders(isolated, now)
 	if len(g.wanted) == 0 {
 		g.began = now
 	}

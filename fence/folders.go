@@ -63,9 +63,9 @@ func outdatedIn(o Order) map[string]bool {
 	return outdated
 }
 
-// pausedFolders are those that take no writes at an Uptime. isolated is the Until of the last order under which the daemon
+// PausedFolders are those that take no writes at an Uptime. isolated is the Until of the last order under which the daemon
 // has paused the pods early. During a planned restart no copy counts as in sync, so no failover can lose a write.
-func pausedFolders(o Order, isolated, now time.Duration) []Folder {
+func (o Order) PausedFolders(isolated, now time.Duration) []Folder {
 	cut := !o.Restart && (now >= o.Until || isolated == o.Until)
 	return slices.DeleteFunc(slices.Clone(o.Folders), func(f Folder) bool { return !cut && !f.Outdated })
 }
@@ -77,8 +77,8 @@ func (l *Lease) Isolated() bool {
 	return l.pause.isolated
 }
 
-// isolator is a [Machine] whose guard pauses folders.
-type isolator interface {
-	// isolate has the guard pause them before the order that ends at until does. A renewal ends that.
-	isolate(until time.Duration) error
+// Isolator is a [Machine] whose guard pauses folders.
+type Isolator interface {
+	// Isolate has the guard pause them before the order that ends at until does. A renewal ends that.
+	Isolate(until time.Duration) error
 }

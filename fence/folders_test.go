@@ -18,7 +18,7 @@ type folderSite struct {
 	unfenced, unmounted bool
 }
 
-func (s *folderSite) isolate(until time.Duration) error { return s.with(func() { s.isolated = until }) }
+func (s *folderSite) Isolate(until time.Duration) error { return s.with(func() { s.isolated = until }) }
 
 func (s *folderSite) daemon() (l *Lease, stop func()) {
 	ask := func(context.Context) (err error) {
@@ -63,7 +63,7 @@ func (s *folderSite) daemon() (l *Lease, stop func()) {
 func (s *folderSite) state() string {
 	var paused []Folder
 	o, _ := s.Order() // without one nothing is paused
-	s.with(func() { paused = pausedFolders(o, s.isolated, s.Uptime()) })
+	s.with(func() { paused = o.PausedFolders(s.isolated, s.Uptime()) })
 	switch {
 	case len(paused) == 0:
 		return "writable"

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 )
 
 // Machine is what a [Lease] and its guard use of the machine that they are on: [System], or a pretended one.
@@ -76,13 +78,7 @@ var _ Machine = System{}
 const orderFile, lockFile = "order.json", "guard-3.lock"
 
 // Uptime implements Machine.
-func (System) Uptime() time.Duration {
-	var t unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic("the clock cannot be read: " + err.Error()) // it is there since Linux 2.6.39
-	}
-	return time.Duration(t.Nano())
-}
+func (System) Uptime() time.Duration { return system.Linux{}.Uptime() }
 
 // Sleep implements Machine. It takes no thread.
 func (System) Sleep(ctx context.Context, until time.Duration) error {

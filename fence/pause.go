@@ -130,9 +130,9 @@ func (l *Lease) keepPaused(ctx context.Context) {
 		for _, group := range groups {
 			err = errors.Join(err, pauserOf(l.cfg.Machine).Pause(group))
 		}
-		if guard, is := l.cfg.Machine.(isolator); is && folders > 0 && told != until {
+		if guard, is := l.cfg.Machine.(Isolator); is && folders > 0 && told != until {
 			told = until
-			if err := guard.isolate(until); err != nil {
+			if err := guard.Isolate(until); err != nil {
 				l.cfg.Log.Warn("live folders take writes until the lease ends", "err", err)
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/balance"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 const (
@@ -104,6 +105,8 @@ type Config struct {
 	// Access gets a record for each request. nil means none.
 	Access *slog.Logger
 	Logger *slog.Logger // required
+	// Sockets are those that the proxy listens on; nil: the kernel's.
+	Sockets sockets.Stack
 }
 
 func (c Config) withDefaults() Config {

@@ -8,14 +8,14 @@ import (
 // limited is a TCP listener with a bound on its open connections; more wait. Unlike those of netutil.LimitListener, they can end
 // one direction and go on in the other.
 type limited struct {
-	*net.TCPListener
+	net.Listener
 	slots  chan struct{}
 	closed chan struct{}
 	once   sync.Once
 }
 
 func limit(l net.Listener, most int) *limited {
-	return &limited{TCPListener: l.(*net.TCPListener), slots: make(chan struct{}, most), closed: make(chan struct{})}
+	return &limited{Listener: l, slots: make(chan struct{}, most), closed: make(chan struct{})}
 }
 
 // Accept implements net.Listener.
@@ -25,18 +25,23 @@ func (l *limited) Accept() (net.Conn, error) {
 	case <-l.closed:
 		return nil, net.ErrClosed
 	}
-	c, err := l.AcceptTCP()
+	c, err := l.Listener.Accept()
 	if err != nil {
 		<-l.slots
 		return nil, err
 	}
-	return &limitedConn{TCPConn: c, slots: l.slots}, nil
+	tcp, ofKernel := c.(*net.TCPConn)
+	if !ofKernel { // so it takes no file descriptor
+		<-l.slots
+		return c, nil
+	}
+	return &limitedConn{TCPConn: tcp, slots: l.slots}, nil
 }
 
 // Close implements net.Listener.
 func (l *limited) Close() error {
 	l.once.Do(func() { close(l.closed) })
-	return l.TCPListener.Close()
+	return l.Listener.Close()
 }
 
 type limitedConn struct {

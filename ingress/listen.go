@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 const (
@@ -72,6 +74,7 @@ func (o *openPorts) close() {
 
 // openPort is one port of the proxy, or shall be.
 type openPort struct {
+	sockets sockets.Stack
 	port    uint16
 	shared  bool        // by Ingresses and Gateways; else it is one Gateway's
 	tls     *tls.Config // nil: none
@@ -86,7 +89,7 @@ type openPort struct {
 func (d *openPort) serve(ctx context.Context) {
 	defer d.faults.set(d, nil)
 	for logged := ""; ctx.Err() == nil; {
-		l, err := listen(ctx, d.port)
+		l, err := listen(ctx, d.sockets, d.port)
 		if err == nil {
 			logged = ""
 			d.faults.set(d, nil)
@@ -109,10 +112,10 @@ func (d *openPort) serve(ctx context.Context) {
 	}
 }
 
-func listen(ctx context.Context, port uint16) (net.Listener, error) {
+func listen(ctx context.Context, stack sockets.Stack, port uint16) (net.Listener, error) {
 	var lc net.ListenConfig
 	lc.SetMultipathTCP(false) // which takes no socket filter: see ignoreSYN
-	return lc.Listen(ctx, "tcp", ":"+strconv.Itoa(int(port)))
+	return stack.Listen(ctx, lc, "tcp", ":"+strconv.Itoa(int(port)))
 }
 
 func (d *openPort) cure(err error) string {
@@ -157,7 +160,7 @@ func (d *openPort) accept(ctx context.Context, port *limited) error {
 	case <-ctx.Done():
 	}
 	if !errors.Is(context.Cause(ctx), errUnwanted) {
-		if err := fresh.quiesce(port); err != nil {
+		if err := fresh.quiesce(port.Listener); err != nil {
 			d.logger.Warn("clients that connect just now may be reset", "port", d.port, "err", err)
 		}
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/ingress/gateway"
 	"github.com/rundigitalplatform/rookery/ingress/hosts"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 const (
@@ -294,7 +295,10 @@ func tableOf(cfg Config, k kinds, all []*networkingv1.Ingress, rules gateway.Res
 func (p *Proxy) wanted(shared bool) map[portKey]*openPort {
 	h, out := p.handler.Load(), map[portKey]*openPort{}
 	add := func(port, door uint16, certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)) {
-		d := &openPort{port: port, shared: door == 0, handler: doorway{h, door}, logger: p.cfg.Logger, opened: p.opened, faults: p.cfg.Faults}
+		d := &openPort{
+			sockets: sockets.OrKernel(p.cfg.Sockets), port: port, shared: door == 0, handler: doorway{h, door},
+			logger: p.cfg.Logger, opened: p.opened, faults: p.cfg.Faults,
+		}
 		if certificate != nil {
 			d.tls = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: certificate, GetConfigForClient: h.split(door, certificate)}
 		}

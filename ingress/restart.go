@@ -94,9 +94,11 @@ func (n *newcomers) none() bool {
 
 // quiesce has a listener ignore new clients, and waits for the first request of those that it has answered. Closing it
 // resets the connections in its backlog, and a server that shuts down drops a request that it has not read yet.
-func (n *newcomers) quiesce(l syscall.Conn) error {
-	if err := ignoreSYN(l); err != nil {
-		return err
+func (n *newcomers) quiesce(l net.Listener) error {
+	if socket, ofKernel := l.(syscall.Conn); ofKernel {
+		if err := ignoreSYN(socket); err != nil {
+			return err
+		}
 	}
 	time.Sleep(roundTrip)
 	waitFor(firstRequest, n.none)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 func TestPortsAreHeldBeforeTheyClose(t *testing.T) {
@@ -37,7 +39,7 @@ func TestPortsAreHeldBeforeTheyClose(t *testing.T) {
 }
 
 func TestAClosingPortKeepsItsBacklogAndAnswersNobodyElse(t *testing.T) {
-	l, err := listen(t.Context(), 0)
+	l, err := listen(t.Context(), sockets.Kernel{}, 0)
 	must(t, err)
 	defer l.Close()
 	addr := fmt.Sprint("127.0.0.1:", l.Addr().(*net.TCPAddr).Port)

@@ -1,10 +1,7 @@
 package node
 
 import (
-	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // active is since when a pod is active, by a clock that nobody sets: the one that counts
@@ -20,15 +17,6 @@ type activity struct {
 	noted *active   // the same for the next daemon
 }
 
-// uptime tells which boot of the machine this is, and how long ago it was.
-func uptime() (boot string, since time.Duration) {
-	var ts unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
-		return "", 0 // a kernel without it: the time of day has to do
-	}
-	return strings.TrimSpace(string(hostFile("/proc/sys/kernel/random/boot_id"))), time.Duration(ts.Nano())
-}
-
 // beActive notes since when the pod is active, once in the daemon's life: from then on it
 // counts by a clock that is not set. What a former daemon noted counts if the machine was
 // not booted since; else the start that the API was told, unless that lies in the future,
@@ -37,7 +25,7 @@ func (w *worker) beActive(now time.Time) {
 	if !w.activity.since.IsZero() {
 		return
 	}
-	boot, since := w.a.machine.uptime()
+	boot, since := w.a.cfg.System.Boot(), w.a.cfg.System.Uptime()
 	var been time.Duration
 	if was := w.activity.noted; was != nil && was.Boot == boot && boot != "" {
 		been = since - was.Since

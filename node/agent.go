@@ -37,10 +37,11 @@ import (
 
 // Agent runs the pods of one peer.
 type Agent struct {
-	cfg     Config
-	log     *slog.Logger
-	api     api
-	machine machine
+	cfg Config
+	log *slog.Logger
+	api api
+
+	recursiveReadOnly bool // the kernel can
 
 	contents
 	reporting
@@ -92,13 +93,6 @@ type api struct {
 	synced     []cache.InformerSynced
 }
 
-// machine is what tests pretend of it.
-type machine struct {
-	recursiveReadOnly bool // the kernel can
-	uptime            func() (boot string, since time.Duration)
-	watch             func(ctx context.Context) // the clock
-}
-
 // list is what is known of the engine's list of all sandboxes.
 type list struct {
 	turn      sync.Mutex // held while one is taken in
@@ -134,13 +128,12 @@ func New(cfg Config) (*Agent, error) {
 		cfg:       cfg,
 		log:       cfg.Logger,
 		api:       api{pods: core.Pods().Lister(), informer: core.Pods().Informer(), services: core.Services().Lister()},
-		machine:   machine{uptime: uptime, recursiveReadOnly: mounts.RecursiveReadOnly()},
 		prober:    probe.NewProber(),
 		workers:   map[types.UID]*worker{},
 		list:      list{orphans: map[string]bool{}},
 		reporting: reporting{caster: record.NewBroadcaster()},
 	}
-	a.machine.watch = a.watchClock
+	a.recursiveReadOnly = mounts.RecursiveReadOnly()
 	a.api.synced = []cache.InformerSynced{a.api.informer.HasSynced, core.Services().Informer().HasSynced}
 	a.events = a.caster.NewRecorder(scheme.Scheme, v1.EventSource{Component: "kubelet", Host: cfg.Name})
 	a.mounts = mounts.New(cfg.Dir, tokens{cfg.Client}, cfg.Volumes)
@@ -249,7 +242,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.spawn(func() { a.plugins.watch.loop.Run(ctx) })
 	a.spawn(func() { a.plugins.claims.Run(ctx) })
 	a.spawn(func() { a.holdToLimits(ctx) })
-	a.spawn(func() { a.machine.watch(ctx) })
+	a.spawn(func() { a.watchClock(ctx) })
 	a.spawn(func() { a.keepImages(ctx) }) // not before the pods are known, whose images it must keep
 	a.watchRuntime(ctx)
 	return nil

@@ -1,14 +1,7 @@
 package node
 
 import (
-	"bufio"
-	"bytes"
-	"fmt"
-	"os"
-	goruntime "runtime"
-	"strconv"
 	"strings"
-	"syscall"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -18,13 +11,14 @@ import (
 
 // capacity is what the machine has.
 func capacity(cfg Config) v1.ResourceList {
+	cpus, memory := cfg.System.Size()
 	out := v1.ResourceList{
-		v1.ResourceCPU:    quantity(int64(goruntime.NumCPU()), resource.DecimalSI),
-		v1.ResourceMemory: quantity(meminfo("MemTotal"), resource.BinarySI),
+		v1.ResourceCPU:    quantity(int64(cpus), resource.DecimalSI),
+		v1.ResourceMemory: quantity(memory, resource.BinarySI),
 		v1.ResourcePods:   quantity(cfg.MaxPods, resource.DecimalSI),
 	}
-	if d, err := diskFree(cfg.Dir); err == nil {
-		out[v1.ResourceEphemeralStorage] = quantity(d.total, resource.BinarySI)
+	if d, err := cfg.System.Space(cfg.Dir); err == nil {
+		out[v1.ResourceEphemeralStorage] = quantity(d.Size, resource.BinarySI)
 	}
 	return out
 }
@@ -75,55 +69,14 @@ func thresholdOf(name v1.ResourceName) eviction.Signal {
 	return ""
 }
 
-// meminfo reads a line of /proc/meminfo, in bytes; 0 if it is not there.
-func meminfo(name string) int64 {
-	data, err := os.ReadFile("/proc/meminfo")
-	if err != nil {
-		return 0
-	}
-	for scan := bufio.NewScanner(bytes.NewReader(data)); scan.Scan(); {
-		fields := strings.Fields(scan.Text())
-		if len(fields) >= 2 && fields[0] == name+":" {
-			kib, err := strconv.ParseInt(fields[1], 10, 64)
-			if err != nil {
-				return 0
-			}
-			return kib << 10
-		}
-	}
-	return 0
-}
-
-type disk struct{ total, free int64 }
-
-// diskFree looks at the file system that dir is on, or will be.
-func diskFree(dir string) (disk, error) {
-	var st syscall.Statfs_t
-	for {
-		err := syscall.Statfs(dir, &st)
-		if err == nil {
-			return disk{int64(st.Blocks) * int64(st.Bsize), int64(st.Bavail) * int64(st.Bsize)}, nil
-		}
-		if err != syscall.ENOENT || dir == "/" || dir == "." {
-			return disk{}, fmt.Errorf("statfs %s: %w", dir, err)
-		}
-		if i := strings.LastIndexByte(dir, '/'); i > 0 {
-			dir = dir[:i]
-		} else {
-			dir = "/"
-		}
-	}
-}
-
 type facts struct {
-	machineID, bootID, kernel, osImage string
+	machineID, kernel, osImage string
 }
 
 func hostFacts() facts {
 	line := func(path string) string { return strings.TrimSpace(string(hostFile(path))) }
 	f := facts{
 		machineID: line("/etc/machine-id"),
-		bootID:    line("/proc/sys/kernel/random/boot_id"),
 		kernel:    line("/proc/sys/kernel/osrelease"),
 		osImage:   "Linux",
 	}

@@ -1,8 +1,6 @@
 package node
 
 import (
-	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,37 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kruntime "k8s.io/apimachinery/pkg/runtime"
 	ktesting "k8s.io/client-go/testing"
-
-	"golang.org/x/sys/unix"
 )
-
-// The clock is set by a nanosecond.
-func TestClockSet(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	told, ended := make(chan struct{}, 100), make(chan error, 1)
-	go func() { ended <- clockSet(ctx, func() { told <- struct{}{} }) }()
-	late := time.After(time.Minute)
-	for n := 0; n < 2; {
-		if _, err := unix.ClockAdjtime(unix.CLOCK_REALTIME, &unix.Timex{Modes: unix.ADJ_SETOFFSET | unix.ADJ_NANO, Time: unix.Timeval{Usec: 1}}); errors.Is(err, unix.EPERM) && os.Getenv("ROOKERY_SKIP_ROOT") == "1" {
-			t.Skip("setting the clock needs root")
-		} else if err != nil {
-			t.Fatalf("set the clock: %v; run as root, or set ROOKERY_SKIP_ROOT=1 to go without", err)
-		}
-		select {
-		case <-told:
-			n++
-		case <-time.After(100 * time.Millisecond): // it was not waited for yet
-		case <-late:
-			t.Fatalf("it was told %d times", n)
-		case err := <-ended:
-			t.Fatalf("ended: %v", err)
-		}
-	}
-	cancel()
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
-}
 
 func TestTokensAfterClockJump(t *testing.T) {
 	inWorld(t, func(w *world) {

@@ -18,13 +18,13 @@ import (
 	typedcore "k8s.io/client-go/kubernetes/typed/core/v1"
 	typedresource "k8s.io/client-go/kubernetes/typed/resource/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/podlogs"
 	"github.com/rundigitalplatform/rookery/node/spec"
-	"github.com/rundigitalplatform/rookery/node/usage"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -119,6 +119,8 @@ type Config struct {
 	MaxPods int64
 	// Images says how many are pulled at once and when their space is freed.
 	Images images.Policy
+	// System is the machine; nil: this one.
+	System system.System
 	// Host is what this machine can do for the security of pods.
 	Host spec.Host
 	// Trial proves that the machine can run pods.
@@ -166,10 +168,7 @@ func (r Resources) withDefaults() Resources {
 		r.Eviction.Transition = eviction.DefaultTransition
 	}
 	if r.Machine == nil {
-		r.Machine = eviction.Machine{Proc: "/proc", Memory: func() (int64, int64, error) {
-			c, err := usage.Machine("/proc")
-			return c.Memory, meminfo("MemTotal"), err
-		}}
+		r.Machine = ThisMachine()
 	}
 	return r
 }
@@ -199,7 +198,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Port == 0 {
 		c.Port = 6443
 	}
-	c.Resources = c.Resources.withDefaults()
+	c.Resources, c.System = c.Resources.withDefaults(), system.OrLinux(c.System)
 	for name := range c.Resources.Extended {
 		if err := devices.Check(name); err != nil {
 			errs = append(errs, fmt.Errorf("node config: Extended: %w", err))

@@ -43,8 +43,8 @@ func (a *Agent) imageDisk() (images.Disk, error) {
 	if dir == "" {
 		return images.Disk{}, errors.New("it is not known yet where images are kept")
 	}
-	d, err := diskFree(dir)
-	return images.Disk{Total: d.total, Free: d.free}, err
+	d, err := a.cfg.System.Space(dir)
+	return images.Disk{Total: d.Size, Free: d.Free}, err
 }
 
 // namedImages are those of the pods that are bound here.

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
@@ -135,8 +136,8 @@ func TestCollectOnPodman(t *testing.T) {
 		t.Fatal(err)
 	}
 	measure := func() (images.Disk, error) {
-		d, err := diskFree(info.StoreDir)
-		return images.Disk{Total: d.total, Free: d.free}, err
+		d, err := system.Linux{}.Space(info.StoreDir)
+		return images.Disk{Total: d.Size, Free: d.Free}, err
 	}
 	cfg := images.Config{
 		Engine: rt, File: t.TempDir() + "/images.json", Disk: measure,

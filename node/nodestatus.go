@@ -44,7 +44,7 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 	s.DaemonEndpoints.KubeletEndpoint.Port = r.cfg.Port
 	host := hostFacts()
 	s.NodeInfo = v1.NodeSystemInfo{
-		MachineID: host.machineID, SystemUUID: host.machineID, BootID: host.bootID,
+		MachineID: host.machineID, SystemUUID: host.machineID, BootID: r.cfg.System.Boot(),
 		KernelVersion: host.kernel, OSImage: host.osImage,
 		KubeletVersion: r.cfg.Version, OperatingSystem: "linux", Architecture: arch,
 		ContainerRuntimeVersion: s.NodeInfo.ContainerRuntimeVersion,

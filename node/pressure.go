@@ -9,7 +9,9 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/node/eviction"
+	"github.com/rundigitalplatform/rookery/node/usage"
 )
 
 // Machine is what pods run on, as far as it can run out of something. eviction.Machine
@@ -20,6 +22,15 @@ type Machine interface {
 	Observe(nodeFS, imageFS string) (eviction.Observations, error)
 	// Alarm calls wake when memory gets short, until ctx ends. An error says that it cannot.
 	Alarm(ctx context.Context, wake func()) error
+}
+
+// ThisMachine is the one that this program runs on.
+func ThisMachine() Machine {
+	return eviction.Machine{Proc: "/proc", Memory: func() (int64, int64, error) {
+		c, err := usage.Machine("/proc")
+		_, total := system.Linux{}.Size()
+		return c.Memory, total, err
+	}}
 }
 
 const (

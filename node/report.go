@@ -32,7 +32,7 @@ func (w *worker) report(now time.Time, done bool) v1.PodStatus {
 		Rejected:     w.ending.reason != "" && !w.admission.admitted && !w.begun(),
 		Ended:        done && !w.ending.halt.Resumes,
 		Failed:       w.ending.reason, Message: w.ending.message, Disruption: w.ending.disruption,
-		RecursiveReadOnly: w.a.machine.recursiveReadOnly,
+		RecursiveReadOnly: w.a.recursiveReadOnly,
 		Sized:             w.setup.bounds != nil && *w.setup.bounds == spec.PodResources(w.pod),
 		Restarting:        w.ending.halt.Since.IsZero() && plan.Trigger(w.pod, w.view.sandbox, w.memory) != nil,
 		Containers:        map[string]status.Container{},

@@ -23,6 +23,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/node/mounts"
@@ -237,15 +238,13 @@ func (w *world) start() {
 		Runtime: w.engine(), Storage: w.storage, Once: w.once, Network: w.network, Sources: w.sources, StartOrder: w.order,
 		NodeAddresses: w.addresses, PodCIDRs: w.podCIDRs,
 		ClusterDNS: netip.MustParseAddr("10.43.0.10"), Version: "v1.37.2+rookery",
-		Resources: w.resources(),
-		Crashed:   func(_ context.Context, c Crash) { w.mu.Lock(); defer w.mu.Unlock(); w.crashes = append(w.crashes, c) },
-		Logger:    slog.New(slog.NewTextHandler(w.t.Output(), nil)),
+		Resources: w.resources(), System: pretendedBoot{w: w},
+		Crashed: func(_ context.Context, c Crash) { w.mu.Lock(); defer w.mu.Unlock(); w.crashes = append(w.crashes, c) },
+		Logger:  slog.New(slog.NewTextHandler(w.t.Output(), nil)),
 	})
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	agent.machine.uptime = func() (string, time.Duration) { return w.boot, time.Since(w.booted) }
-	agent.machine.watch = func(context.Context) {} // the machine's own clock is outside of the bubble
 	w.agent = agent
 	factory.Start(ctx.Done())
 	done := make(chan error, 1)
@@ -401,3 +400,13 @@ func (w *world) expect(pod, want string) {
 		w.t.Errorf("pod %s:\nhave %s\nwant %s", pod, have, want)
 	}
 }
+
+// pretendedBoot is this machine with the world's boots. Its own clock is outside of the bubble.
+type pretendedBoot struct {
+	system.Linux
+	w *world
+}
+
+func (p pretendedBoot) Boot() string                           { return p.w.boot }
+func (p pretendedBoot) Uptime() time.Duration                  { return time.Since(p.w.booted) }
+func (pretendedBoot) WatchClock(context.Context, func()) error { return nil }

@@ -11,6 +11,7 @@ import (
 	"github.com/rundigitalplatform/rookery/alert/notify"
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
+	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/dnsserver"
@@ -56,6 +57,8 @@ type Config struct {
 	OIDC         *authentication.OIDC // nil: no issuer
 	Audit        *apiserver.Audit     // nil: no audit log
 
+	// Machine is what the peer runs on. nil: this one, with Engine, Guard and Watchdog.
+	Machine *Machine
 	Engine  *podman.Runtime
 	Storage node.Storage // Podman's
 	// Program is the daemon's own file, which a signed bundle replaces. nil: none does.
@@ -87,6 +90,18 @@ type Config struct {
 	EndPods func() (grace time.Duration, wanted bool)
 	Stopped func(notice string)
 	Log     *slog.Logger
+}
+
+// Defaults are the settings of a user who has chosen none, where these are not zero. A test holds the flags to them.
+func Defaults() Config {
+	return Config{
+		Ports: Ports{
+			API: cluster.DefaultPort, Gossip: cluster.DefaultGossipPort, WireGuard: 7820, Kubelet: 10250,
+			Node: apiserver.PortRange{First: 30000, Last: 32767},
+		},
+		EvictAfter: 5 * time.Second, Rebalance: 5 * time.Minute,
+		Ingress: ingress.Config{HTTP: 80, HTTPS: 443},
+	}
 }
 
 // Ports are those of this machine.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/policy"
 	"github.com/rundigitalplatform/rookery/network/services"
@@ -51,10 +50,10 @@ func zoneOf(nodes corelisters.NodeLister, name string) string {
 }
 
 // dnsPort is where the cluster's DNS listens, so that port 53 of the machine stays free.
-func dnsPort(settings identity.Settings) uint16 {
+func dnsPort(packets Packets, settings identity.Settings) uint16 {
 	var addrs []netip.Addr
 	for _, r := range settings.Ranges() {
 		addrs = append(addrs, r.DNS)
 	}
-	return dnsserver.FreePort(addrs...)
+	return packets.DNSPort(addrs...)
 }

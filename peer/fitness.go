@@ -11,7 +11,7 @@ import (
 func probed(p *Peer) abilities.Peer {
 	return abilities.Peer{
 		Self: p.id.Name(), DataDir: p.cfg.DataDir, Gossip: p.members, Roster: p.roster, Store: p.store,
-		Ping: p.cfg.Engine.Ping, Log: p.log.With("component", "fitness"),
+		Ping: p.machine.Runtime.Ping, ProbeDisk: p.machine.Disks.Probe, Log: p.log.With("component", "fitness"),
 		Serving: func() *abilities.Machine {
 			if !p.serving.Load() {
 				return nil

@@ -42,14 +42,14 @@ func podsByClaim(p *Peer) map[string][]*corev1.Pod {
 
 // pausedFolders reports the folders that the guard has paused.
 func pausedFolders(p *Peer) func() []adminwire.Problem {
-	guard := fence.System{Dir: fence.Dir(p.cfg.DataDir)}
 	return func() []adminwire.Problem {
 		problem := func(what, do string) []adminwire.Problem {
 			return []adminwire.Problem{adminwire.OnPeer(p.id.Name(), "folders/paused", adminwire.Warning, what, do)}
 		}
-		pause, err := guard.FolderPause()
+		pause, err := p.machine.Freezer.FolderPause()
 		if err != nil {
-			return problem(fmt.Sprintf("it is not known whether live folders are paused: %v", err), "see the log in "+guard.Dir)
+			return problem(fmt.Sprintf("it is not known whether live folders are paused: %v", err),
+				"see the log in "+fence.Dir(p.cfg.DataDir))
 		} else if len(pause.Folders) == 0 {
 			return nil
 		}

@@ -22,7 +22,7 @@ func (p *Peer) composeFront() {
 	p.server = &front.Server{Peer: p.port.VerifyPeer, User: p.api.User, Log: p.log}
 	p.kubelet = &front.Kubelet{
 		Self: p.id.Name(), Port: p.cfg.Ports.Kubelet, Server: p.server, Certificate: p.id.GetCertificate,
-		Handler: p.api.Kubelet(p.id.Name(), p.agent.Handler()),
+		Handler: p.api.Kubelet(p.id.Name(), p.agent.Handler()), Sockets: p.machine.Sockets,
 	}
 }
 
@@ -52,7 +52,7 @@ func (p *Peer) serve(ctx context.Context) error {
 		return err
 	}
 	own.Bundles = (&bundles.Server{
-		Self: p.id.Name(), Remote: p.remote.Endpoint, Images: p.agent, OpenLayer: p.cfg.Engine.OpenLayer,
+		Self: p.id.Name(), Remote: p.remote.Endpoint, Images: p.agent, OpenLayer: p.machine.Runtime.OpenLayer,
 		Program: p.cfg.Program, Keys: trust.New(client).Keys, Log: own.Log,
 	}).Handler()
 	off, err := newSwitchOff(p)

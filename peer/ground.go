@@ -3,6 +3,7 @@ package peer
 import (
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/netip"
 	"path/filepath"
@@ -61,6 +62,7 @@ func (p *Peer) composeStore() (err error) {
 		Changed:  func() { p.members.Changed() },
 		Console:  p.lanCA.Console,
 		Alone:    p.rehearsal != nil,
+		Sockets:  p.machine.Sockets,
 	})
 	if err != nil {
 		return err
@@ -73,15 +75,27 @@ func (p *Peer) composeStore() (err error) {
 		Witness:    func(name string) bool { m, _ := p.members.Member(name); return m.Witness },
 		Full:       func(name string) bool { m, _ := p.members.Member(name); return m.Ailing() },
 		Confirming: p.contacts.Note,
+		Free:       freeOn(p.machine.System),
 		Permit:     func(from net.Conn, txn raftstore.Txn) error { return p.registry.Permit(from, txn) },
 		Logger:     p.log.With("component", "raftstore"),
 	})
 	if err != nil {
 		return err
 	}
-	p.registry, p.boot = cluster.NewRegistry(p.store, p.id.Settings()), switchoff.Boot()
+	p.registry, p.boot = cluster.NewRegistry(p.store, p.id.Settings()), switchoff.Boot(p.machine.System)
 	p.keys, err = openKeys(p.cfg.SecretsKeys, p.store, p.log)
 	return err
+}
+
+// freeOn implements [raftstore.Config.Free].
+func freeOn(machine System) func(dir string) uint64 {
+	return func(dir string) uint64 {
+		space, err := machine.Space(dir)
+		if err != nil {
+			return math.MaxUint64 // the write itself will tell
+		}
+		return uint64(space.Free)
+	}
 }
 
 // openKeys opens the keys of Secrets, and logs what a person should know of them.
@@ -103,8 +117,10 @@ func openKeys(file keyring.File, store keyring.Store, log *slog.Logger) (*keyrin
 // composeGossip makes gossip, and what is read from it: who lives, where, and how peers are reached.
 func (p *Peer) composeGossip() (err error) {
 	cfg, id, settings, log := p.cfg, p.id, p.id.Settings(), p.log.With("component", "cluster")
-	local := addresses.Local{Name: id.Name(), Address: cfg.Address, Settings: settings, Records: p.registry}
-	advertise := cluster.Advertiser(cfg.Address, settings.Networks())
+	local := addresses.Local{
+		Name: id.Name(), Address: cfg.Address, Settings: settings, Records: p.registry, Sockets: p.machine.Sockets,
+	}
+	advertise := local.Devices().Advertiser(cfg.Address)
 	if cfg.Advertised.IsValid() {
 		advertise = cluster.FixedAddress(cfg.Advertised)
 	}
@@ -113,7 +129,7 @@ func (p *Peer) composeGossip() (err error) {
 		Bind: netip.AddrPortFrom(netip.IPv4Unspecified(), cfg.Ports.Gossip), Advertise: advertise, Other: local.Other,
 		Port: cfg.Ports.API, WireGuardKey: id.WireGuardKey().PublicKey().String(), WireGuardPort: cfg.Ports.WireGuard,
 		Seeds: cfg.Seeds, Links: p.port, Allowed: p.registry.Allowed, Recorded: p.registry.Peers,
-		Applied: p.store.Progress, Log: log,
+		Applied: p.store.Progress, Sockets: p.machine.Sockets, Log: log,
 	})
 	if err != nil {
 		return err

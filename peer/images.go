@@ -29,13 +29,13 @@ func newImageExchange(p *Peer) *exchange.Exchange {
 		Nodes: p.api.Informers().Core().V1().Nodes().Lister(), Log: p.log,
 	}
 	return exchange.New(exchange.Config{
-		Name: p.id.Name(), Engine: p.cfg.Engine, Peers: sources.For, Do: p.remote.Do, Logger: p.log.With("component", "node"),
+		Name: p.id.Name(), Engine: p.machine.Runtime, Peers: sources.For, Do: p.remote.Do, Logger: p.log.With("component", "node"),
 	})
 }
 
 func imagesForBackup(p *Peer) images.ForBackup {
 	return images.ForBackup{
-		Self: p.id.Name(), Records: p.registry.Peers, Alive: p.live.Alive, Agent: &p.agent, Content: p.cfg.Engine.Content,
+		Self: p.id.Name(), Records: p.registry.Peers, Alive: p.live.Alive, Agent: &p.agent, Content: p.machine.Runtime.Content,
 		Exchange: p.images, Log: p.log.With("component", "backup"),
 	}
 }

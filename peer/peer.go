@@ -4,7 +4,8 @@
 // A peer is made in three steps, each of which needs the one before: [New] makes the ground floor and what speaks for
 // the cluster; the machine's parts follow once this peer's record has its share of the pod network; the services, the
 // status and the HTTP front once that network is up. run.go has the order in which they start and stop, and lead.go
-// what the leader runs for a term.
+// what the leader runs for a term. machine.go is the seam through which the parts reach sockets, containers, disks,
+// mounts and packet rules.
 package peer
 
 import (
@@ -24,6 +25,7 @@ import (
 // Peer is one running peer.
 type Peer struct {
 	cfg     Config
+	machine *Machine
 	id      *identity.Identity
 	log     *slog.Logger
 	started time.Time
@@ -32,7 +34,7 @@ type Peer struct {
 
 	ground
 	shared
-	machine
+	local
 	outward
 
 	serving atomic.Bool // all of it is made, and runs
@@ -43,7 +45,10 @@ type Peer struct {
 // New composes the ground floor and the API; it opens the peer port. What needs this
 // peer's share of the pod network is made by [Peer.Run], which waits for it.
 func New(cfg Config) (*Peer, error) {
-	p := &Peer{cfg: cfg, id: cfg.Identity, log: cfg.Log, started: time.Now()}
+	p := &Peer{cfg: cfg, machine: cfg.Machine, id: cfg.Identity, log: cfg.Log, started: time.Now()}
+	if p.machine == nil {
+		p.machine = linux(cfg)
+	}
 	if err := readRehearsal(p); err != nil {
 		return nil, err
 	}

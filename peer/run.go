@@ -7,7 +7,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cluster"
-	"github.com/rundigitalplatform/rookery/peer/memory"
 	"github.com/rundigitalplatform/rookery/peer/roster"
 )
 
@@ -30,7 +29,6 @@ func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 	lower.start("kept connections", p.keepers.Run) // to peers that cannot dial this one
 	lower.start("store", p.store.Run)
 	lower.start("liveness", p.live.Run)
-	lower.start("memory", memory.Tidy)
 	lower.start("disk", func(ctx context.Context) error { return p.store.WatchDisk(ctx, p.members.SetFull) })
 	lower.start("fitness", probed(p).Run)
 	lower.start("gossip key", p.gossipKey.Follow)

@@ -10,7 +10,6 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
-	"k8s.io/component-base/metrics/legacyregistry"
 	gw "sigs.k8s.io/gateway-api/apis/v1"
 	"sigs.k8s.io/knftables"
 
@@ -69,16 +68,16 @@ func (p *Peer) composeServices() error {
 		return err
 	}
 	proxy.Slices, proxy.Source, proxy.Split = kube.Slices, p.network.ProxyAddress, p.rollouts.Split
-	proxy.Reached = p.prober.Reaches
+	proxy.Reached, proxy.Sockets = p.prober.Reaches, p.machine.Sockets
 	proxy.Changed = p.live.Subscribe() // for as long as the daemon runs
 	proxy.Issue, proxy.Issued, proxy.Metrics = p.lanCA.Issue, p.lanCA.Issued, ingress.NewMetrics()
 	proxy.HasGateways = func() bool { return p.api.Used(gw.Resource("gateways")) }
-	proxy.ReleasePorts, proxy.Listening = network.ReleasePorts, p.site.SetIngress
+	proxy.ReleasePorts, proxy.Listening = p.machine.Packets.ReleasePorts, p.site.SetIngress
 	proxy.HoldPorts = func(ctx context.Context, ports []uint16) error {
 		if !p.shutdown.LeavesPods() { // clients are to try another peer at once
 			return nil
 		}
-		return network.HoldPorts(ctx, ports)
+		return p.machine.Packets.HoldPorts(ctx, ports)
 	}
 	if p.proxy, err = ingress.New(proxy); err != nil {
 		return err
@@ -99,8 +98,8 @@ func (p *Peer) composeServices() error {
 		Alive: p.live.Pods().Alive, Selves: selves, Split: p.rollouts.Split, Unserved: p.balancer.Unserved, Log: p.log,
 		Reached: p.prober.Reaches,
 	})
-	p.refusals = newRefusals(settings, inf.Core().V1().Pods().Lister(), log)
-	legacyregistry.Registerer().MustRegister(proxy.Metrics, p.policies, p.refusals)
+	p.refusals = newRefusals(p.machine.Packets, settings, inf.Core().V1().Pods().Lister(), log)
+	p.machine.Metrics.MustRegister(proxy.Metrics, p.policies, p.refusals)
 	if len(p.cfg.LoadBalancer)+len(p.cfg.SiteAddress) > 0 && p.rehearsal == nil {
 		p.announcer = p.newAnnouncer()
 		p.network.SetAnnouncer(p.announcer)
@@ -110,7 +109,7 @@ func (p *Peer) composeServices() error {
 
 func (p *Peer) newDNS(source *dnsserver.Kube) (*dnsserver.Server, error) {
 	cfg := p.cfg.DNS
-	cfg.Port = p.network.DNSPort()
+	cfg.Port, cfg.Sockets = p.network.DNSPort(), p.machine.Sockets
 	for _, r := range p.id.Settings().Ranges() {
 		cfg.Addrs = append(cfg.Addrs, netip.AddrPortFrom(r.DNS, 53))
 		cfg.Networks = append(cfg.Networks, r.PodCIDR, r.ServiceCIDR)
@@ -124,7 +123,7 @@ func (p *Peer) newDNS(source *dnsserver.Kube) (*dnsserver.Server, error) {
 		cfg.LAN.Listen = func() []netip.AddrPort { return p.addresses.Listening(53) }
 	}
 	cfg.Metrics = dnsserver.NewMetrics()
-	legacyregistry.Registerer().MustRegister(cfg.Metrics)
+	p.machine.Metrics.MustRegister(cfg.Metrics)
 	return dnsserver.New(cfg)
 }
 
@@ -151,8 +150,8 @@ func (p *Peer) ingressConfig() (ingress.Config, error) {
 }
 
 // newRefusals tells what pods of this peer were not allowed to send or to get.
-func newRefusals(settings identity.Settings, pods corelisters.PodLister, log *slog.Logger) *refused.Watcher {
-	cfg := refused.Config{Counts: network.Counts, Device: network.Device, Pods: pods, Log: log}
+func newRefusals(packets Packets, settings identity.Settings, pods corelisters.PodLister, log *slog.Logger) *refused.Watcher {
+	cfg := refused.Config{Counts: packets.Counts, Device: network.Device, Pods: pods, Log: log}
 	for _, r := range settings.Ranges() {
 		cfg.Families = append(cfg.Families, nft.FamilyOf(r.PodCIDR.Addr()))
 	}

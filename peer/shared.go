@@ -9,7 +9,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
-	"k8s.io/component-base/metrics/legacyregistry"
 
 	"github.com/rundigitalplatform/rookery/alert"
 	"github.com/rundigitalplatform/rookery/apiserver"
@@ -82,7 +81,7 @@ func (p *Peer) composeAPI() (err error) {
 	if err != nil {
 		return err
 	}
-	legacyregistry.Registerer().MustRegister(metrics.New(metrics.Config{
+	p.machine.Metrics.MustRegister(metrics.New(metrics.Config{
 		Self: id.Name(), Version: cfg.Version, Raft: p.store.Status, Members: p.members.Snapshot, Behind: p.roster.Behind,
 		Refusals: p.api.Refusals, Pods: p.api.Informers().Core().V1().Pods().Lister(), Log: p.log,
 	}))

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/component-base/metrics/legacyregistry"
 
 	"github.com/rundigitalplatform/rookery/alert/feed"
 	"github.com/rundigitalplatform/rookery/apiserver"
@@ -57,7 +56,7 @@ func (p *Peer) composeStatus() error {
 		Objects: objects, Informers: p.api.Informers(), Log: p.log,
 		Parts: collect.Parts{
 			SiteAddresses: p.site.Status,
-			Alive:         p.live.Pods().Alive, Backend: p.registry.Backend, Ping: cfg.Engine.Ping,
+			Alive:         p.live.Pods().Alive, Backend: p.registry.Backend, Ping: p.machine.Runtime.Ping,
 			// A pod that has just come only waits for the first answer.
 			Fenced:   func() bool { return p.holder.Lost() && p.holder.Err() != nil },
 			Unrouted: p.routes.Unrouted, Refusals: p.api.Refusals, Faults: p.faults.List, Served: p.proxy.Served,
@@ -78,7 +77,7 @@ func (p *Peer) composeStatus() error {
 		Site: p.collector.Site, Own: p.collector.Own, Shared: p.collector.Shared, Remote: p.remote.Endpoint, Log: log,
 		Lags: p.volumes.Copier.Lags,
 	})
-	legacyregistry.Registerer().MustRegister(p.monitor)
+	p.machine.Metrics.MustRegister(p.monitor)
 	p.alertFeed = feed.Feed{Alerter: p.alerts, Client: client, Peers: p.live.Subscribe(), Problems: p.monitor.Changed()}
 	return nil
 }
@@ -124,7 +123,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 	cfg := p.cfg
 	loops := selfcheck.Loops{
 		Node: p.agent.NodeErr, Volumes: p.volumes.Keeper.Err, GossipKey: p.gossipKey.Err,
-		Services: p.balancer.Err, Policies: p.policies.Err, AppArmor: cfg.Engine.ProfileErr,
+		Services: p.balancer.Err, Policies: p.policies.Err, AppArmor: p.machine.Runtime.ProfileErr,
 		ACMEDNS: cfg.Ingress.ACME.DNS.Validate, Usage: p.history.Usage.Err, Crashes: p.history.Crashes.Err,
 		ClientTunnel: p.network.PublishingErr,
 	}
@@ -139,7 +138,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Member: p.members.Member, Loops: loops, Agent: p.agent.Agent, Keys: p.keys, Backups: p.backups.Problems,
 		Pods: p.api.Informers().Core().V1().Pods().Lister(), AuthFailures: p.proxy.AuthFailures, Paths: p.network.Paths,
 		Strays: p.members.Strays, Clones: p.members.Clones, Conflicts: conflicts, Prober: p.prober,
-		StandIns: p.network.StandInsErr,
+		StandIns: p.network.StandInsErr, DataDirAtRest: p.machine.Disks.CheckDataDir,
 		Ports: selfcheck.Ports{
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
 			Masqueraded: p.network.Masqueraded, PublishedOn: p.balancer.PublishedOn,
@@ -152,9 +151,9 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 			p.rehearsal.Remarks,
 			roomProblems(p),
 		},
-		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
+		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(p.machine.Runtime) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {
-			return network.CheckFirewall(ctx, pods, cfg.openPorts(p.network.Backend())...)
+			return p.machine.Packets.CheckFirewall(ctx, pods, cfg.openPorts(p.network.Backend())...)
 		},
 	})
 }

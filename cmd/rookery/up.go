@@ -133,8 +133,9 @@ func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready
 		return upWitness(ctx, cfg, program, log)
 	}
 	memory.Tune()
+	go memory.Tidy(ctx) // it returns only nil
 	idle.Tune(ctx, log)
-	if err := setUpLibraries(log); err != nil {
+	if err := peer.SetUpLibraries(log); err != nil {
 		return err
 	}
 

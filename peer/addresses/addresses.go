@@ -6,13 +6,14 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/network/overlay"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // Gossip knows the current addresses. [cluster.Members] is one.
@@ -27,12 +28,18 @@ type Records interface {
 	Peer(name string) (cluster.Peer, error)
 }
 
-// Local finds this machine's addresses without gossip, which asks it. All fields are required.
+// Local finds this machine's addresses without gossip, which asks it. All fields but Sockets are required.
 type Local struct {
 	Name     string     // of this peer
 	Address  netip.Addr // with which the daemon has started
 	Settings identity.Settings
 	Records  Records
+	Sockets  sockets.Stack // nil: the kernel's
+}
+
+// Devices are the machine's.
+func (l Local) Devices() cluster.Devices {
+	return cluster.Devices{Sockets: l.Sockets, Own: l.Settings.Networks()}
 }
 
 // Book knows the addresses of all peers. Its methods may be called concurrently.
@@ -66,11 +73,11 @@ func (b *Book) Self() cluster.Peer {
 // machines.
 func (b *Book) Underlay() netip.Addr {
 	advertised := b.Self().Address
-	have, err := overlay.LocalAddrs()
-	if err != nil || have[advertised] {
+	have, err := sockets.OrKernel(b.local.Sockets).Addresses()
+	if err != nil || slices.ContainsFunc(have, func(a sockets.Address) bool { return a.Addr() == advertised }) {
 		return advertised
 	}
-	lasting, err := cluster.Addresses(b.local.Settings.Networks())
+	lasting, err := b.local.Devices().Addresses()
 	if err != nil {
 		return advertised
 	}
@@ -132,12 +139,11 @@ func (l Local) Other(addr, current netip.Addr) (netip.Addr, error) {
 	if !current.IsValid() {
 		current = l.recordedOther()
 	}
-	settings := l.Settings
-	for _, r := range settings.Ranges() {
+	for _, r := range l.Settings.Ranges() {
 		if r.PodCIDR.Addr().Is4() == addr.Is4() {
 			continue
 		}
-		return cluster.OtherAddress(addr, current, settings.Networks())
+		return l.Devices().OtherAddress(addr, current)
 	}
 	return netip.Addr{}, nil
 }

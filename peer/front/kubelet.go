@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/rundigitalplatform/rookery/cluster/lobby"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -26,13 +27,14 @@ const (
 	kubeletStrangers = 2 << 20
 )
 
-// Kubelet is the port at which monitoring looks for the kubelet of every node. All fields are required.
+// Kubelet is the port at which monitoring looks for the kubelet of every node. All fields but Sockets are required.
 type Kubelet struct {
 	Self        string
 	Port        uint16 // 0: none
 	Server      *Server
 	Handler     http.Handler
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	Sockets     sockets.Stack // nil: the kernel's
 
 	unopened atomic.Pointer[admin.Problem] // nil: it is open
 }
@@ -44,7 +46,7 @@ func (k *Kubelet) Run(ctx context.Context) error {
 		return nil
 	}
 	for logged := ""; ; {
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort("", strconv.Itoa(int(k.Port))))
+		l, err := sockets.OrKernel(k.Sockets).Listen(ctx, net.ListenConfig{}, "tcp", ":"+strconv.Itoa(int(k.Port)))
 		if err == nil {
 			logged = ""
 			k.unopened.Store(nil)

@@ -39,6 +39,12 @@ type Config struct {
 	Log       *slog.Logger
 }
 
+// RunOnSystemBus is [Run] with the machine's own bus in place of cfg.Connect.
+func RunOnSystemBus(ctx context.Context, cfg Config) error {
+	cfg.Connect = func(ctx context.Context) (*dbus.Conn, error) { return dbus.ConnectSystemBus(dbus.WithContext(ctx)) }
+	return Run(ctx, cfg)
+}
+
 const (
 	// margin is kept of logind's time for what comes after Stopping.
 	margin = 500 * time.Millisecond

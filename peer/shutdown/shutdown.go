@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/godbus/dbus/v5"
-
 	"github.com/rundigitalplatform/rookery/peer/logind"
 )
 
@@ -44,7 +42,9 @@ type Config struct {
 	MachineStops func() bool
 	EndPods      func() (grace time.Duration, wanted bool)
 	Stopped      func(notice string)
-	Log          *slog.Logger
+	// Logind tells when the machine is about to stop; nil: [logind.RunOnSystemBus].
+	Logind func(context.Context, logind.Config) error
+	Log    *slog.Logger
 }
 
 // Sequence is the steps of a peer's shutdown.
@@ -76,14 +76,16 @@ func New(cfg Config) *Sequence {
 	if cfg.SetStopping == nil {
 		cfg.SetStopping = func(context.Context, bool) {}
 	}
+	if cfg.Logind == nil {
+		cfg.Logind = logind.RunOnSystemBus
+	}
 	return &Sequence{cfg: cfg}
 }
 
 // WatchLogind hands the pods over or ends them in order when systemd-logind says that the machine is
 // about to stop. Without logind, and while the bus is broken, that is left to [Sequence.Stop].
 func (s *Sequence) WatchLogind(ctx context.Context) error {
-	err := logind.Run(ctx, logind.Config{
-		Connect: func(ctx context.Context) (*dbus.Conn, error) { return dbus.ConnectSystemBus(dbus.WithContext(ctx)) },
+	err := s.cfg.Logind(ctx, logind.Config{
 		Stopping: func(ctx context.Context, within time.Duration) {
 			s.cfg.SetStopping(ctx, true)
 			critical := within / 3 // as kubelet's documentation divides its example

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/internal/volume/pools"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -19,25 +20,39 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/plain"
 )
 
+// Pools are the stores that a machine has for replicated volumes. [Btrfs] has the contracts.
+type Pools interface {
+	OpenPool(btrfs.Config) (pools.Store, error)
+	Room(dir string, reserve int64) (int64, error)
+}
+
+// Btrfs are the [Pools] of this machine.
+type Btrfs struct{}
+
+// OpenPool is [btrfs.Open].
+func (Btrfs) OpenPool(cfg btrfs.Config) (pools.Store, error) { return btrfs.Open(cfg) }
+
+// Room is [btrfs.Room].
+func (Btrfs) Room(dir string, reserve int64) (int64, error) { return btrfs.Room(dir, reserve) }
+
 // leastReserve caps the hundredth of a disk that volumes always leave free.
 const leastReserve = 256 << 20
 
 // reserveOf is how much of a directory's disk volumes leave free: a ninth more than that at which pods
 // are stopped, and at least a hundredth of the disk or [leastReserve].
-func reserveOf(dir string, settings eviction.Settings) (int64, error) {
+func reserveOf(machine system.System, dir string, settings eviction.Settings) (int64, error) {
 	thresholds, err := settings.Thresholds()
 	if err != nil {
 		return 0, err
 	}
-	var disk unix.Statfs_t
-	if err := unix.Statfs(dir, &disk); err != nil {
+	disk, err := machine.Space(dir)
+	if err != nil {
 		return 0, fmt.Errorf("look at the disk of %s: %w", dir, err)
 	}
-	size := int64(disk.Blocks) * int64(disk.Bsize)
-	reserve := min(size/100, leastReserve)
+	reserve := min(disk.Size/100, leastReserve)
 	for _, t := range thresholds {
 		if t.Signal == eviction.NodeFSAvailable || t.Signal == eviction.ImageFSAvailable {
-			reserve = max(reserve, t.StopsAt(size)/9*10)
+			reserve = max(reserve, t.StopsAt(disk.Size)/9*10)
 		}
 	}
 	return reserve, nil
@@ -48,7 +63,7 @@ const stateReserve = 192 << 20
 
 // reserve is [reserveOf], but at least [stateReserve] on the disk of the data directory.
 func (v *Volumes) reserve(dir string) (int64, error) {
-	reserve, err := reserveOf(dir, v.cfg.Eviction)
+	reserve, err := reserveOf(v.cfg.System, dir, v.cfg.Eviction)
 	if err != nil {
 		return 0, err
 	}
@@ -85,7 +100,7 @@ func (v *Volumes) roomOf(dir string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return btrfs.Room(dir, reserve)
+	return v.cfg.Pools.Room(dir, reserve)
 }
 
 // uploadRoom implements mounts.Config. The image of the default pool cannot grow into what an upload takes of its disk.
@@ -102,7 +117,7 @@ func (v *Volumes) uploadRoom(name string, spooled int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return btrfs.Room(dir, reserve+spooled)
+	return v.cfg.Pools.Room(dir, reserve+spooled)
 }
 
 // openReplicated opens the store that a pool has. If it has none it gets one: on btrfs where that can be had.
@@ -125,7 +140,9 @@ func (v *Volumes) openReplicated(dir string) (pools.Store, error) {
 		if err != nil {
 			return nil, err
 		}
-		store, err := btrfs.Open(btrfs.Config{Dir: dir, Log: v.log, Reserve: reserve, Freeze: v.freeze, Settle: v.cfg.SettlePool})
+		store, err := v.cfg.Pools.OpenPool(btrfs.Config{
+			Dir: dir, Log: v.log, Reserve: reserve, Freeze: v.freeze, Settle: v.cfg.SettlePool,
+		})
 		if !errors.Is(err, btrfs.ErrUnsupported) {
 			return store, err
 		}

@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 )
 
@@ -32,7 +33,7 @@ func TestReserveOf(t *testing.T) {
 		for signal := range tt.soft {
 			settings.SoftGrace[signal] = "1m"
 		}
-		got, err := reserveOf(dir, settings)
+		got, err := reserveOf(system.Linux{}, dir, settings)
 		if share := float64(got) / size; err != nil || share < tt.want*.999 || share > tt.want*1.001 {
 			t.Errorf("%s: %.4f of the disk, want %.4f (%v)", name, share, tt.want, err)
 		}

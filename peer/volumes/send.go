@@ -6,6 +6,8 @@ import (
 	"net/http"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
 // send implements copies.Config.Do.
@@ -24,14 +26,7 @@ func unhurried(t *http.Transport) *http.Transport {
 	dial := t.DialContext
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
-		if tcp, ok := conn.(*net.TCPConn); ok {
-			if raw, err := tcp.SyscallConn(); err == nil {
-				// Without it, more waits; what is sent is the same.
-				_ = raw.Control(func(fd uintptr) {
-					_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, most)
-				})
-			}
-		}
+		_ = sockets.SetTCP(conn, unix.TCP_NOTSENT_LOWAT, most) // without it, more waits; what is sent is the same
 		return conn, err
 	}
 	return t

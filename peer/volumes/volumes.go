@@ -3,6 +3,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ import (
 	"github.com/rundigitalplatform/rookery/copies"
 	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/internal/copies/mounts"
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -112,6 +114,10 @@ type Config struct {
 	Operations executor.Operations
 	// Locked tells whether an operation has one of some claims; nil: none ever has.
 	Locked func(claims ...string) bool
+	// System, Pools and Mounts are the machine's; nil: this one's.
+	System system.System
+	Pools  Pools
+	Mounts mounts.Table
 }
 
 // Volumes are the parts that look after this machine's PersistentVolumes. The caller runs Copier, Keeper and the Run
@@ -139,10 +145,12 @@ func New(cfg Config) (*Volumes, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make client for volumes: %w", err)
 	}
-	v := &Volumes{
-		Client: client, cfg: cfg, log: cfg.Log.With("component", "volume"),
-		events: record.NewBroadcaster(),
+	log := cfg.Log.With("component", "volume")
+	cfg.System, cfg.Pools = system.OrLinux(cfg.System), cmp.Or[Pools](cfg.Pools, Btrfs{})
+	if cfg.Mounts == nil {
+		cfg.Mounts = mounts.NewKernelTable(log)
 	}
+	v := &Volumes{Client: client, cfg: cfg, log: log, events: record.NewBroadcaster()}
 	if v.pools, err = newPooling(v); err != nil {
 		return nil, err
 	}
@@ -163,7 +171,7 @@ func New(cfg Config) (*Volumes, error) {
 	v.Mounts = mounts.New(mounts.Config{
 		Self: cfg.Self, Client: client, Snapshots: kept, Claims: claims.Lister(), Volumes: pvs.Lister(), Copier: v.Copier,
 		Files: v.Files, Lease: cfg.Lease, Program: cfg.MountProgram, Endpoint: cfg.Remote.Endpoint, Log: v.log,
-		Spool: cfg.Dir, Room: v.uploadRoom, Peers: cfg.Peers,
+		Spool: cfg.Dir, Room: v.uploadRoom, Peers: cfg.Peers, Table: cfg.Mounts,
 	})
 	if v.Binder, err = mounts.NewBinder(v.Mounts, cfg.FoldersDir, v.recorder(), v.locked); err != nil {
 		return nil, err

@@ -21,11 +21,11 @@ import (
 // Binder bind-mounts the volumes whose primary is this peer on its live folders, and takes them back when they have to
 // move or be replaced. The mounts outlive the daemon. Its methods may be called concurrently.
 type Binder struct {
-	server  *Server
-	runDir  string
-	events  record.EventRecorder
-	locked  func(claims ...string) bool
-	revoker bindmount.Revoker
+	server *Server
+	runDir string
+	events record.EventRecorder
+	locked func(claims ...string) bool
+	table  Table
 
 	mu        sync.Mutex
 	folders   map[string]*binding // by NAMESPACE_CLAIM
@@ -37,8 +37,8 @@ type Binder struct {
 // whether an operation has one of some claims.
 func NewBinder(server *Server, runDir string, events record.EventRecorder, locked func(...string) bool) (*Binder, error) {
 	b := &Binder{server: server, runDir: runDir, events: events, locked: locked, folders: map[string]*binding{}}
-	b.revoker.Log = server.cfg.Log
-	anchors, err := bindmount.List(runDir)
+	b.table = server.cfg.Table
+	anchors, err := b.table.List(runDir)
 	for _, a := range anchors {
 		namespace, claim, _ := strings.Cut(a.Folder, "_")
 		one := b.of(folder.Entry{Namespace: namespace, Claim: claim})
@@ -110,7 +110,7 @@ func (b *Binder) Show(e folder.Entry, changed func()) {
 	defer one.busy.Unlock()
 	one.path, one.changed = e.Path, changed
 	// Somebody may have unmounted it. The step below repeats a failure, and notes it.
-	one.shown = one.shown && one.anchor.Load().Show(e.Path, e.Source()) == nil
+	one.shown = one.shown && b.table.Show(one.anchor.Load(), e.Path, e.Source()) == nil
 	if decideBind(one.facts()) == stepBind {
 		one.step(b.server.life)
 		b.server.cfg.Copier.Changed()
@@ -134,7 +134,7 @@ func (b *Binder) Release(ctx context.Context, e folder.Entry) error {
 	defer one.busy.Unlock()
 	one.path = ""
 	for began := time.Now(); ; {
-		err := one.recall(ctx, b.revoker.EndWrites)
+		err := one.recall(ctx, b.table.EndWrites)
 		limit := notice
 		if errors.Is(err, errPods) { // they have ended for the API, so they are about to end here
 			limit = patience

@@ -158,7 +158,7 @@ func (b *binding) bind(ctx context.Context) (err error) {
 	}
 	a := b.anchor.Load()
 	if a == nil {
-		a, err = bindmount.New(b.runDir, b.claim.Key(), volume.Name(pv), g.dir)
+		a, err = b.table.Anchor(b.runDir, b.claim.Key(), volume.Name(pv), g.dir)
 		if b.unsupported = errors.Is(err, errors.ErrUnsupported); b.unsupported {
 			return nil
 		} else if err != nil {
@@ -167,11 +167,11 @@ func (b *binding) bind(ctx context.Context) (err error) {
 		b.anchor.Store(a)
 		b.server.cfg.Lease().Wanted() // so that the guard learns of it
 	}
-	if same, err := a.Is(g.dir); err != nil || !same {
+	if same, err := b.table.Is(a, g.dir); err != nil || !same {
 		b.replaced = err == nil
 		return err
 	}
-	err = a.Show(b.path, b.claim.Source())
+	err = b.table.Show(a, b.path, b.claim.Source())
 	b.shown, b.exposed = err == nil, true
 	return err
 }
@@ -180,7 +180,7 @@ func (b *binding) hide() error {
 	if b.shown = false; !b.exposed {
 		return nil
 	}
-	err := b.revoker.Hide(b.anchor.Load())
+	err := b.table.Hide(b.anchor.Load())
 	b.exposed = err != nil
 	return err
 }
@@ -201,16 +201,16 @@ func (b *binding) recall(ctx context.Context, revoke func(*bindmount.Anchor) (re
 		}
 		b.exposed, b.replaced = false, false
 		b.anchor.Store(nil)
-		return a.Remove()
+		return b.table.Remove(a)
 	})
 }
 
 // evict takes the mounts away, or signals the programs that prevent it, as far as the step allows.
 func (b *binding) evict(a *bindmount.Anchor, step bindStep, files standing) (failed error) {
 	if step == stepRecall || files == lost {
-		failed = b.revoker.Recall(a)
+		failed = b.table.Recall(a)
 	} else {
-		_, failed = b.revoker.EndWrites(a)
+		_, failed = b.table.EndWrites(a)
 	}
 	users, _ := errors.AsType[bindmount.InUse](failed)
 	signal := map[bindStep]unix.Signal{stepTerminate: unix.SIGTERM, stepKill: unix.SIGKILL}[step]
@@ -221,7 +221,7 @@ func (b *binding) evict(a *bindmount.Anchor, step bindStep, files standing) (fai
 		if signal == 0 || u.PID == 1 || b.signalled[u.PID] == signal {
 			continue
 		}
-		if err := unix.Kill(u.PID, signal); err != nil && err != unix.ESRCH {
+		if err := b.table.Signal(u.PID, signal); err != nil && err != unix.ESRCH {
 			failed = errors.Join(failed, fmt.Errorf("end %s: %w", u.Name, err))
 			continue
 		}

@@ -51,6 +51,7 @@ type Config struct {
 	Lease     func() Lease
 	Program   func() (path string, err error) // cmd/mount
 	Endpoint  func(ctx context.Context, peer string) (*url.URL, http.RoundTripper, error)
+	Table     Table // for a [Binder]
 	Log       *slog.Logger
 	// Room is how many bytes the pool of a replicated volume can take while Spool has so many more.
 	Room func(name string, spooled int64) (int64, error)

@@ -72,7 +72,7 @@ func (b *binding) checkUnused() error {
 	if a == nil || b.vacated {
 		return nil
 	}
-	err := a.WithoutPods().CheckUnused()
+	err := b.table.CheckUnused(a.WithoutPods())
 	if failure := b.failure.Load(); err == nil && failure != nil && b.last == stepRecall && !errors.Is(*failure, errPods) {
 		return errors.Unwrap(*failure)
 	}
@@ -82,7 +82,7 @@ func (b *binding) checkUnused() error {
 func (b *binding) vacate() error {
 	if a := b.anchor.Load(); a != nil && !b.vacated {
 		b.shown = false // after a failure it is shown again
-		if err := b.revoker.Recall(a.WithoutPods()); err != nil {
+		if err := b.table.Recall(a.WithoutPods()); err != nil {
 			return err
 		}
 		if b.exposed = false; b.changed != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness/disk"
 	"github.com/rundigitalplatform/rookery/internal/placement/successor"
-	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/roster"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -29,7 +28,8 @@ type Peer struct {
 	Roster        *roster.Roster
 	Store         *raftstore.Replicated
 	Ping          func(context.Context) error // of Podman
-	Serving       func() *Machine             // nil while the daemon starts
+	ProbeDisk     func(of string, places func() []disk.Place) fitness.Probe
+	Serving       func() *Machine // nil while the daemon starts
 	Log           *slog.Logger
 }
 
@@ -37,11 +37,19 @@ type Peer struct {
 type Machine struct {
 	Agent  *node.Agent
 	Lease  *fence.Lease
-	Prober *network.Prober
+	Prober Prober
 	Pool   func() error // why the default pool cannot be used
 	// Site is the cluster as this peer's caches have it, and Fenced tells whether a pod needs the lease.
 	Site   func() successor.Site
 	Fenced func(*corev1.Pod) bool
+}
+
+// Prober knows where the pod network is broken. Package network has one.
+type Prober interface {
+	Fault() error
+	Unreached() []string
+	Reaches(peer string) bool
+	PassesSmall() bool
 }
 
 // Run probes the peer and gossips its fault, until ctx ends.
@@ -71,12 +79,12 @@ func (p Peer) diskProbes() []fitness.Probe {
 		{Path: in("volumes/replicated/pool")}, {Path: in("volumes/replicated/plain"), Grows: true},
 	}
 	return []fitness.Probe{
-		p.toleratedIfStranded(disk.Probe("its data directory", func() []disk.Place {
+		p.toleratedIfStranded(p.ProbeDisk("its data directory", func() []disk.Place {
 			return []disk.Place{{Path: in("raft/raft.db"), Required: p.Serving() != nil, Grows: true}}
 		})),
-		p.toleratedIfStranded(disk.Probe("its volumes", func() []disk.Place { return volumes })),
+		p.toleratedIfStranded(p.ProbeDisk("its volumes", func() []disk.Place { return volumes })),
 		{Ability: fitness.Disk, Check: p.probePool},
-		disk.Probe("its containers", func() []disk.Place {
+		p.ProbeDisk("its containers", func() []disk.Place {
 			if p.Serving() == nil || p.Serving().Agent.EngineInfo().StoreDir == "" {
 				return nil
 			}

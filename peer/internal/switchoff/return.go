@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -15,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -24,13 +23,12 @@ const goneAfter = 2 * time.Minute
 
 // Boot is [cluster.Peer.Boot]. It has the start of process 1, because a system container boots without its kernel.
 // What /proc hides is left out: then only [goneAfter] tells a return.
-func Boot() string {
-	kernel, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+func Boot(machine system.System) string {
 	var first procfs.ProcStat
 	if p, err := procfs.NewProc(1); err == nil {
 		first, _ = p.Stat()
 	}
-	return fmt.Sprintf("%s/%d", strings.TrimSpace(string(kernel)), first.Starttime)
+	return fmt.Sprintf("%s/%d", machine.Boot(), first.Starttime)
 }
 
 // Lead takes peers back that have returned or were uncordoned, until ctx ends or a write fails. records and members

@@ -45,6 +45,15 @@ type Keys interface {
 	Path() string
 }
 
+// Prober knows what keeps pods' packets from passing. [network.Prober] is one.
+type Prober interface {
+	Fault() error
+	Cure() string
+	Firewalled(context.Context) (what, cure string)
+	Overlaps() (what, cure string)
+	LosesLarge(peer string) bool
+}
+
 // Ports tell which of theirs somebody else has.
 type Ports struct {
 	DNS     func() []dnsserver.Unserved
@@ -79,7 +88,9 @@ type Config struct {
 	// Conflicts are the addresses on the LAN that another machine answers for; nil: there are no such addresses.
 	Conflicts func() []announce.Conflict
 	// Prober knows whether this peer forwards pods' packets; nil: it does.
-	Prober *network.Prober
+	Prober Prober
+	// DataDirAtRest looks at the disk of the data directory; nil: [check.DataDirAtRest].
+	DataDirAtRest func(dir string) check.Finding
 	// Firewall reads other programs' rules for one of the pod networks.
 	Firewall func(ctx context.Context, pods netip.Prefix) network.Feature
 	Backups  func() []schedule.Problem
@@ -96,7 +107,12 @@ type Checker struct {
 }
 
 // New returns a checker that has not looked yet.
-func New(cfg Config) *Checker { return &Checker{cfg: cfg} }
+func New(cfg Config) *Checker {
+	if cfg.DataDirAtRest == nil {
+		cfg.DataDirAtRest = check.DataDirAtRest
+	}
+	return &Checker{cfg: cfg}
+}
 
 // Problems are those that the parts know themselves. thorough: a person waits, and nothing old will do.
 func (c *Checker) Problems(ctx context.Context, thorough bool) []admin.Problem {
@@ -178,7 +194,7 @@ func (c *Checker) backups() (all []admin.Problem) {
 
 func (c *Checker) disks() (all []admin.Problem) {
 	self, _ := c.cfg.Member(c.cfg.Self)
-	if f := check.DataDirAtRest(c.cfg.DataDir); f.Level != check.OK && !self.Full { // else every peer sees it
+	if f := c.cfg.DataDirAtRest(c.cfg.DataDir); f.Level != check.OK && !self.Full { // else every peer sees it
 		all = append(all, c.problem("disk", admin.Critical, f.What+": "+f.Found, f.Cure))
 	}
 	for i, d := range c.cfg.Agent.Damage() {

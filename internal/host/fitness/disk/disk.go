@@ -48,9 +48,7 @@ func Probe(of string, places func() []Place) fitness.Probe {
 			case errors.Is(err, unix.EROFS):
 				return say("is read-only", 0)
 			case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
-				full := say("is full", fullAfter)
-				full.Tolerated = true
-				return full
+				return Full(of)
 			case errors.Is(err, unix.ENOENT):
 				if p.Required {
 					return say("is missing: there is no "+p.Path, fullAfter)
@@ -73,6 +71,11 @@ func Probe(of string, places func() []Place) fitness.Probe {
 		return ""
 	}
 	return fitness.Probe{Ability: fitness.Disk, Check: check, Hangs: stalled, Excuse: excuse}
+}
+
+// Full is the finding of a [Probe] whose disk has no room.
+func Full(of string) fitness.Finding {
+	return fitness.Finding{Cause: "the disk with " + of + " is full", Patience: fullAfter, Tolerated: true}
 }
 
 // try begins a write that changes nothing. It fails or blocks as a real one would.
