@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -175,6 +176,9 @@ func (r *Replicated) Run(ctx context.Context) error {
 	down := shutdown.Error()
 	close(r.down)
 	ran := group.Wait()
+	if ctx.Err() != nil && errors.Is(ran, net.ErrClosed) {
+		ran = nil // the transport was told to end at the same moment, and was sooner
+	}
 	r.client.wg.Wait()
 	r.reads.wg.Wait()
 	r.nudger.wg.Wait()
