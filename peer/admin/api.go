@@ -27,6 +27,9 @@ const (
 	Joining = "joining" // recorded, and not met yet
 )
 
+// JoinTime is how long after it has joined a peer may be unmet without anything being wrong.
+const JoinTime = time.Minute
+
 // Roles of a peer in Raft.
 const (
 	Leader  = "leader"

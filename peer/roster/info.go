@@ -81,7 +81,7 @@ func stateOf(state cluster.State, joined, started time.Duration) string {
 	switch {
 	case state != cluster.StateUnknown:
 		return state.String()
-	case joined < time.Minute || started < liveness.Unheard:
+	case joined < admin.JoinTime || started < liveness.Unheard:
 		return admin.Joining
 	default:
 		return admin.Dead

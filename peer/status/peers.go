@@ -63,6 +63,12 @@ func (f Facts) peers() (all []admin.Problem) {
 				away.Do += "; if it is gone for good: `rookery peers remove " + peer.Name + "`"
 			}
 			all = append(all, away)
+		case admin.Joining:
+			if f.Now.Sub(peer.Joined) >= admin.JoinTime { // so this daemon has only just started
+				away.What = fmt.Sprintf("peer %s (%s) has not answered yet", peer.Name, peer.Address)
+				away.Do = "ask again in a few seconds"
+				all = append(all, away)
+			}
 		case admin.Suspect:
 			away.What, away.Do = fmt.Sprintf("peer %s answers only intermittently",
 				peer.Name), "if this lasts, check its cable or Wi-Fi, and its load"
