@@ -104,7 +104,8 @@ func (p Peer) probePool() fitness.Finding {
 
 // probeEngine is patient while all containers run on: to move them would interrupt what still works.
 func (p Peer) probeEngine(ctx context.Context) fitness.Finding {
-	const patience = 5 * time.Minute
+	// The verdict has to come before Kubernetes evicts from a Node that is not ready, after 300 s, with or without a successor.
+	const patience = 270 * time.Second
 	if p.Serving() == nil {
 		return fitness.Finding{Cause: "its daemon does not finish starting", Patience: patience}
 	}
