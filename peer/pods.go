@@ -166,6 +166,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		EachOnce: func(each func(*corev1.Pod, *runtime.Sandbox, bool)) bool { return p.agent.EachOnce(each) },
 		Client:   p.volumes.Client.CoreV1(),
 		Folders:  boundFolders(p),
+		Unfenced: p.leases.Unfenced,
 		Silence: func() time.Duration {
 			if !p.leases.Replaceable() {
 				return 0

@@ -37,18 +37,19 @@ func (b *Broker) quiet(term uint64) (time.Duration, error) {
 	if err := b.cfg.Ready(); err != nil {
 		return 0, err
 	}
-	nodes, err := b.cfg.Nodes.List(labels.Everything())
-	if err != nil {
-		return 0, err
-	}
-	older := func(n *v1.Node) bool { return n.Annotations[fence.Annotation] == "" && b.cfg.IsPeer(n.Name) }
-	if slices.ContainsFunc(nodes, older) {
+	if b.Unfenced() {
 		return 0, nil // a leader of a version without leases lets them be renewed without a majority
 	}
 	if own := b.cfg.Raft.Status().Term; own < term {
 		return 0, fmt.Errorf("this peer is in term %d", own)
 	}
 	return b.cfg.Contacts.Quiet(term), nil
+}
+
+// Unfenced tells whether a peer still has a version without leases.
+func (b *Broker) Unfenced() bool {
+	nodes, _ := b.cfg.Nodes.List(labels.Everything()) // a cache does not fail
+	return slices.ContainsFunc(nodes, func(n *v1.Node) bool { return n.Annotations[fence.Annotation] == "" && b.cfg.IsPeer(n.Name) })
 }
 
 func (b *Broker) askQuiet(ctx context.Context, voter string, term uint64) (time.Duration, error) {
