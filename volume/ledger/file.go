@@ -56,10 +56,12 @@ func overwrite(path string, data []byte) (err error) {
 			return err
 		}
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|unix.O_DSYNC, 0o600)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(data)
+	if _, err = f.Write(data); err == nil {
+		err = unix.Fdatasync(int(f.Fd()))
+	}
 	return errors.Join(err, f.Close())
 }
