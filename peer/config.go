@@ -21,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/node"
+	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
@@ -100,7 +101,13 @@ func Defaults() Config {
 			Node: apiserver.PortRange{First: 30000, Last: 32767},
 		},
 		EvictAfter: 5 * time.Second, Rebalance: 5 * time.Minute,
-		Ingress: ingress.Config{HTTP: 80, HTTPS: 443},
+		Pods: Pods{
+			Max: 110, Resources: node.Resources{Eviction: eviction.Settings{Transition: eviction.DefaultTransition}},
+			Images: images.Policy{MaxPulls: 3, Low: 80, MinAge: 2 * time.Minute, CopyRate: 5 << 20, CheckEvery: 24 * time.Hour},
+		},
+		DNS:     dnsserver.Config{Domain: identity.DefaultSettings().Domain, LAN: dnsserver.LAN{Rate: 100}},
+		Ingress: ingress.Config{HTTP: 80, HTTPS: 443, Timeout: time.Minute},
+		Backups: Backups{Every: 24 * time.Hour, Keep: 7},
 	}
 }
 
