@@ -8,8 +8,8 @@ export CGO_ENABLED := 0
 # grpcnotrace, gomailnotpl: a trace page and mail templates pull in text/template, which turns off dead-code
 # elimination (12 MB of binary). The others keep C libraries out of the Podman bindings.
 TAGS       := containers_image_openpgp,exclude_graphdriver_btrfs,exclude_graphdriver_devicemapper,remote,grpcnotrace,gomailnotpl
-# No program keeps what is for debuggers, so the compiler need not write it.
-export GOFLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false -tags=$(TAGS)
+# No program keeps what is for debuggers, so the compiler need not write it. internal/dev/bubble needs the linker's flag.
+export GOFLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-checklinkname=0 -tags=$(TAGS)
 # Compilers and linkers end before their memory matters. The daemon must not inherit it.
 GO         := GOGC=300 go
 VERSION    := $(shell configs/version.sh)
@@ -23,7 +23,7 @@ PREFIX     ?= /usr/local
 # Where goroutines meet, tests run with the race detector; what else there is runs without. The longest come first.
 RACE       := ./node/... ./raftstore/... ./alert ./apiserver/internal/direct ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./internal/copies/mounts ./peer/monitor ./runtime/...
 # The two that take longest come first.
-UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry
+UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry ./test/sim/internal/...
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
 SHORT_LABS := compose faults e2e volumes delivery engine pools blackout halfdead restore manual witness restarts baddays hidden families pressure problems release
@@ -54,7 +54,7 @@ KILLS      ?= 200
 # Where make check learns of vulnerabilities. Empty: there is no way there.
 VULNDB     ?= https://vuln.go.dev
 
-.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race upgrade-test lab-test console-test system-test soak kills month check bench fuzz packages release npm clean
+.PHONY: build up down deps deps-test deps-soak deps-go env quick test in-process sim sim-race lab-count corpus unit race unit-race upgrade-test lab-test console-test system-test soak kills month check bench fuzz packages release npm clean
 
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
@@ -162,8 +162,16 @@ deps-test deps-soak: deps-%:
 deps-go:
 	@command -v go >/dev/null || { echo "there is no Go on PATH: run \`sudo make deps\`" >&2; exit 1; }
 
+# What `go` and gopls need outside of make: eval "$(make -s env)"
+env:
+	@echo "export CGO_ENABLED=0 GOFLAGS='$$GOFLAGS'"
+
+# All tests that need no root, as any user. Go's cache answers for the packages that a change does not reach.
+quick: deps-go bin/gotestsum bin/pebble
+	ROOKERY_SKIP_ROOT=1 FORMAT=pkgname test/run.sh quick ./test/sim $(RACE) $(UNIT) -- $(SHORT) -p 4 -parallel 4 $(TIMEOUT) $(RUN:%=-run='%')
+
 test: APART := release
-test: deps-test build upgrade-test in-process lab-test console-test system-test
+test: deps-test build upgrade-test in-process lab-test console-test system-test lab-count
 	@test/recap.sh
 
 # No other lab runs beside this one: the earlier program gives a restarting peer only the 10 s of its lease.
@@ -172,7 +180,19 @@ upgrade-test: build
 
 # Where one of them waits the other works.
 in-process: deps-go bin/gotestsum
-	$(MAKE) -j2 race unit
+	$(MAKE) -j3 race unit sim
+
+# Whole peers in virtual time (docs/design/simulation.md). SEEDS=7 or SEEDS=100-200 chooses the walks, and STORY=1 prints each.
+sim: deps-go bin/gotestsum
+	FORMAT=$(if $(STORY),standard-verbose,testname) test/run.sh sim ./test/sim -- $(SHORT) -count=1 $(TIMEOUT) $(RUN:%=-run='%')
+
+# That takes too long for each run of the tests, and compiles Kubernetes once more.
+sim-race: deps-go bin/gotestsum
+	CGO_ENABLED=1 test/run.sh sim-race ./test/sim -- -race -short -count=1 -timeout 0 $(RUN:%=-run='%')
+
+# Times vary from machine to machine, so this number is what keeps CI short.
+lab-count:
+	test/labcount.sh
 
 bin/gotestsum:
 	GOBIN=$(CURDIR)/bin go install $(GOTESTSUM)
@@ -314,7 +334,7 @@ bin/guest: bin/.inputs/runtime/runtimetest/guestcmd
 # A part is a target, LAB.lab or LAB.SYSTEM.lab. PARTS='fuzz volumes.%' selects some, and SHARD=2/12 every twelfth.
 PARTS     ?= %
 SHARD     ?= 1/1
-SOAK_PARTS = unit-race in-process $(LABS:./test/%=%.lab) console-test \
+SOAK_PARTS = unit-race race unit sim sim-race $(LABS:./test/%=%.lab) console-test \
   $(foreach system,$(SYSTEMS),runtime-on-$(system) $(SYSTEM_LABS:./test/%=%.$(system).lab)) kills month nas-test vm-test fuzz
 
 soak: SHORT :=
@@ -389,6 +409,12 @@ check-go: deps-go
 	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \
 		echo '*** WARNING: the vulnerability database could not be reached: NOTHING was checked for known vulnerabilities ***' >&2; \
 	else exit $$rc; fi
+
+# How many of the Compose files below CORPUS are taken (docs/design/budgets.md). Docker Compose says which are valid.
+corpus: deps-go bin/docker-compose
+	@[ -d '$(CORPUS)' ] || { echo 'name a directory of Compose projects: make corpus CORPUS=DIR' >&2; exit 1; }
+	PATH='$(CURDIR)/bin':$$PATH ROOKERY_COMPOSE_CORPUS='$(abspath $(CORPUS))' \
+	  go test -vet=off -count=1 -timeout 0 -v -run TestCorpus ./compose/translate/conformance
 
 # The API under random requests, then every fuzz target that there is, one after the other, each so long; make fuzz
 # FOR=1h goes on longer. What failed is printed with its seed, or kept in testdata.

@@ -26,6 +26,7 @@ var readsMessages = map[string][]string{
 		"runtime/podman/", "node/plugins.go", "compose/deploy/copy.go", "internal/host/nas/helper.go", "machines/ssh.go",
 		"network/firewall.go", "delivery/supervise/relay.go", "backup/restic/save.go",
 	},
+	"Go's runtime tells the state of a goroutine only in its stack trace": {"internal/dev/bubble/stall.go"},
 	"the libraries for YAML, Compose, Kustomize and JSON Schema have untyped errors": {
 		"alert/notify/decode.go", "cmd/kubectl/duplicates.go", "compose/load/", "delivery/render/", "delivery/document/document.go",
 	},
