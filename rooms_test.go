@@ -123,6 +123,8 @@ func mayImport(dir, target string) bool {
 	room, to := roomOf(dir), roomOf(target)
 	walled := func(used string) bool { return !mayImport(dir, used) }
 	switch {
+	case strings.HasPrefix(dir+"/", "test/sim/"): // it stands in for cmd, and for the machine
+		return to != "cmd"
 	case to == "peer" || to == "cmd": // no table opens these
 		return room == to || room == "cmd"
 	case strings.HasPrefix(target, "internal/") && slices.ContainsFunc(annexes[target], walled):

@@ -167,6 +167,21 @@ func (m *Machine) Crash() {
 	}
 }
 
+// Reboot is [Machine.Crash] as Podman tells it after a boot: of a container that ran, it knows only that it was started.
+func (m *Machine) Reboot() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.sandboxes {
+		for _, c := range s.containers {
+			if c.state.State == runtime.Running {
+				m.end(c, c.run, 0, false)
+				c.state.State, c.state.Finished = runtime.Created, time.Time{}
+			}
+		}
+		m.kill(s)
+	}
+}
+
 // Close crashes the machine and waits until every Run function has returned.
 func (m *Machine) Close() {
 	m.Crash()

@@ -1,5 +1,5 @@
 // Package sockets is a machine's network stack as a peer uses it: [Kernel], or that of a simulated machine. Both pass
-// the suite in socketstest.
+// one suite, in test/sim/internal/lan.
 package sockets
 
 import (

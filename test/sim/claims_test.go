@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+func (p *Peer) annotateClaim(claim, annotations string) {
+	p.site.Must(p.verb("annotate pvc "+claim+" "+annotations, func(ctx context.Context, c *Client) error {
+		patch := []byte(`{"metadata": {"annotations": ` + annotations + `}}`)
+		_, err := c.Kube.CoreV1().PersistentVolumeClaims(namespace).Patch(ctx, claim, types.MergePatchType, patch, metav1.PatchOptions{})
+		return err
+	}))
+}
+
+// With `failover: wait` a pod needs no lease. A primary that is cut off cannot hear that this is taken back, so nobody
+// else gets its volume.
+func TestAWaitThatIsTakenBackUnheard(t *testing.T) {
+	Run(t, 3, func(s *Site) {
+		primary, user := s.Peers[1], s.Peers[0]
+		withNotes(s, primary)
+		user.annotateClaim(notes, `{"rookery.io/failover": "wait"}`)
+		time.Sleep(30 * time.Second)
+		primary.Unplug()
+		time.Sleep(noticed)
+		user.CheckStatus()
+		user.annotateClaim(notes, `{"rookery.io/failover": null}`)
+		time.Sleep(2 * time.Minute)
+		s.Must(is(s.AwaitWrite(notes, 2*writeEvery), primary))
+		primary.Repair()
+		s.AwaitProtected()
+		s.AwaitWrite(notes, time.Minute)
+		s.Must(is(s.Lost(notes), 0))
+	})
+}
+
+// The data of a deleted claim is kept, and comes back with every write.
+func TestADeletedClaimComesBack(t *testing.T) {
+	Run(t, 3, func(s *Site) {
+		user := s.Peers[0]
+		withNotes(s, s.Peers[1])
+		s.Must(user.verb("delete deployment,pvc notes", func(ctx context.Context, c *Client) error {
+			return errors.Join(c.Kube.AppsV1().Deployments(namespace).Delete(ctx, notes, metav1.DeleteOptions{}),
+				c.Kube.CoreV1().PersistentVolumeClaims(namespace).Delete(ctx, notes, metav1.DeleteOptions{}))
+		}))
+		time.Sleep(time.Minute)
+		kept, err := ask(user, func(ctx context.Context, c *Client) (admin.KeptData, error) { return c.Admin.Kept(ctx) })
+		s.Must(errors.Join(err, is(len(kept.Items), 1)))
+		s.Must(is(kept.Items[0].Reason, "deleted"))
+		s.Must(user.verb("volumes restore "+kept.Items[0].ID, func(ctx context.Context, c *Client) error {
+			return c.Post(ctx, "kept/"+kept.Items[0].ID+"/restore", struct{}{}, nil)
+		}))
+		time.Sleep(30 * time.Second)
+		s.Must(user.Apply(notes, Service(notes, 1)))
+		s.AwaitWrite(notes, time.Minute) // it fails if a write is missing
+		s.AwaitProtected()
+	})
+}

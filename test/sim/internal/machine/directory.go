@@ -1,0 +1,49 @@
+package machine
+
+import (
+	"errors"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// Directory is a mount of a volume.
+type Directory struct{ root *os.Root }
+
+func openDirectory(path string) (*Directory, error) {
+	root, err := os.OpenRoot(path)
+	return &Directory{root}, err
+}
+
+func (d *Directory) close() { _ = d.root.Close() } // nothing was written to it
+
+// Read returns a file's content; none if there is no such file.
+func (d *Directory) Read(name string) ([]byte, error) {
+	data, err := d.root.ReadFile(name)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	return data, err
+}
+
+// Append adds to a file, and syncs it.
+func (d *Directory) Append(name string, data []byte) error {
+	f, err := d.root.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	var before, after unix.Stat_t
+	err = unix.Fstat(int(f.Fd()), &before)
+	if err == nil {
+		_, err = f.Write(data)
+	}
+	// A pool finds changes by a file's ctime, whose clock is real and may not have ticked in a virtual minute.
+	for err == nil {
+		if err = unix.Fstat(int(f.Fd()), &after); after.Ctim != before.Ctim {
+			break
+		}
+		err = f.Chmod(0o644)
+	}
+	return err
+}

@@ -1,0 +1,125 @@
+package machine
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/internal/host/bindmount"
+)
+
+// ErrWaits says that a write to a folder would not return now: the folder is paused, or its volume is not mounted on it.
+var ErrWaits = errors.New("the write waits")
+
+// mountTable has the bind mounts of live folders. The programs of a simulated machine keep no file open, so a mount can
+// always be taken away.
+type mountTable struct {
+	machine *Machine
+	freezer *freezer
+
+	mu      sync.Mutex
+	anchors []*anchor
+}
+
+type anchor struct {
+	handle *bindmount.Anchor
+	dir    *Directory
+	path   string // on which it is shown; "": none
+}
+
+// Folder returns what a program that opens a live folder gets now, or [ErrWaits]. It must be used at once.
+func (m *Machine) Folder(path string) (*Directory, error) {
+	t := m.kernel.Load().mounts
+	pause, err := t.freezer.FolderPause()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, a := range t.anchors {
+		paused := slices.ContainsFunc(pause.Folders, func(f fence.Folder) bool { return f.Name == a.handle.Folder })
+		if a.path == path && !paused && m.snapshots.Load() == 0 {
+			return a.dir, err
+		}
+	}
+	return nil, ErrWaits
+}
+
+func (t *mountTable) unmountAll() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, a := range t.anchors {
+		a.dir.close()
+	}
+	t.anchors = nil
+}
+
+// mountsOf implements peer.Mounts.
+type mountsOf struct {
+	*mountTable
+	process *Process
+}
+
+// with calls f for an anchor, unless that is gone.
+func (m mountsOf) with(handle *bindmount.Anchor, f func(*anchor) error) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	i := slices.IndexFunc(m.anchors, func(a *anchor) bool { return a.handle.Folder == handle.Folder })
+	if i < 0 {
+		return nil
+	}
+	return m.process.do(func() error { return f(m.anchors[i]) })
+}
+
+func (m mountsOf) List(string) (all []*bindmount.Anchor, _ error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, a := range m.anchors {
+		all = append(all, a.handle)
+	}
+	return all, nil
+}
+
+func (m mountsOf) Anchor(_, folder, volume, dir string) (*bindmount.Anchor, error) {
+	opened, err := call(m.process, func() (*Directory, error) { return openDirectory(dir) })
+	if err != nil {
+		return nil, err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	a := &anchor{handle: &bindmount.Anchor{Folder: folder, Volume: volume}, dir: opened}
+	m.anchors = append(m.anchors, a)
+	return a.handle, nil
+}
+
+func (m mountsOf) Is(handle *bindmount.Anchor, dir string) (same bool, err error) {
+	err = m.with(handle, func(a *anchor) error {
+		ours, err1 := a.dir.root.Stat(".")
+		theirs, err2 := os.Stat(dir)
+		same = os.SameFile(ours, theirs)
+		return errors.Join(err1, err2)
+	})
+	return same, err
+}
+
+func (m mountsOf) Show(handle *bindmount.Anchor, path, _ string) error {
+	return m.with(handle, func(a *anchor) error { a.path = path; return nil })
+}
+
+func (m mountsOf) Hide(handle *bindmount.Anchor) error   { return m.Show(handle, "", "") }
+func (m mountsOf) Recall(handle *bindmount.Anchor) error { return m.Hide(handle) }
+func (mountsOf) CheckUnused(*bindmount.Anchor) error     { return nil }
+func (mountsOf) Signal(int, unix.Signal) error           { return unix.ESRCH }
+
+func (m mountsOf) EndWrites(handle *bindmount.Anchor) (read bool, err error) {
+	return false, m.Hide(handle)
+}
+
+func (m mountsOf) Remove(handle *bindmount.Anchor) error {
+	return m.with(handle, func(a *anchor) error {
+		a.dir.close()
+		m.anchors = slices.DeleteFunc(m.anchors, func(other *anchor) bool { return other == a })
+		return nil
+	})
+}

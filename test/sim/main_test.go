@@ -1,0 +1,3 @@
+package sim
+
+import _ "github.com/rundigitalplatform/rookery/cmd/rookery/quietqueues" // as in the daemon
