@@ -20,6 +20,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	metrics "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 	"k8s.io/utils/ptr"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 )
 
 // usage plays the agents of all nodes where they are asked what pods use: the pods
@@ -59,8 +61,9 @@ func (u *usage) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // TestAutoscaling scales a Deployment by its pods' usage, up under load and down after it.
-func TestAutoscaling(t *testing.T) {
-	t.Parallel()
+func TestAutoscaling(t *testing.T) { bubble.Run(t, testAutoscaling) }
+
+func testAutoscaling(t *testing.T) {
 	c := newCluster(t)
 	defer c.term()()
 	ctx := t.Context()
@@ -141,8 +144,9 @@ func condition(h *autoscalingv2.HorizontalPodAutoscaler, kind autoscalingv2.Hori
 }
 
 // TestAutoscalingInUpdates: the pods that an update adds are no reason for more, and load still is.
-func TestAutoscalingInUpdates(t *testing.T) {
-	t.Parallel()
+func TestAutoscalingInUpdates(t *testing.T) { bubble.Run(t, testAutoscalingInUpdates) }
+
+func testAutoscalingInUpdates(t *testing.T) {
 	c := newCluster(t)
 	c.autoscaleEvery = 100 * time.Millisecond
 	defer c.term()()

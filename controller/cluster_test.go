@@ -34,6 +34,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/controller/gatewayapi"
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/rollout"
@@ -48,7 +49,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// cluster is an API with three nodes, whose agents are a loop of the test.
+// cluster is an API with three nodes that never fail, and whose agents are a loop of the test. What a peer's failure
+// causes is tested in test/sim.
 type cluster struct {
 	t       *testing.T
 	server  *apiserver.Server
@@ -105,6 +107,12 @@ func newCluster(t *testing.T) *cluster {
 	}
 	go c.agents(ctx)
 	return c
+}
+
+// step names a part of a test. Virtual time allows no subtests.
+func (c *cluster) step(name string, run func(*testing.T)) {
+	c.t.Log("step:", name)
+	run(c.t)
 }
 
 // agents plays the agents of living nodes: pods run as soon as they are bound,
@@ -176,8 +184,9 @@ func (c *cluster) term() (stop func()) {
 	return sync.OnceFunc(func() { cancel(); running.Wait() })
 }
 
-func TestCluster(t *testing.T) {
-	t.Parallel()
+func TestCluster(t *testing.T) { bubble.Run(t, testCluster) }
+
+func testCluster(t *testing.T) {
 	c := newCluster(t)
 	ctx := t.Context()
 	stop := c.term()
@@ -205,44 +214,6 @@ func TestCluster(t *testing.T) {
 	c.deploy("shop", "many", 30)
 	c.eventually("30 pods on 3 nodes", func() bool { return c.even("shop", "many", 30, "a", "b", "c") })
 	t.Logf("30 pods bound after %v", time.Since(start).Round(time.Millisecond))
-
-	// A node dies: its endpoints go at once, its pods after their tolerationSeconds.
-	start = time.Now()
-	c.members.liveness(controller.Dead, "b")
-	c.eventually("endpoints of the dead node are gone", func() bool { return c.endpoints("shop", "web") == 6 && c.endpoints("default", "kubernetes") == 2 })
-	t.Logf("endpoints gone after %v", time.Since(start).Round(time.Millisecond))
-	c.eventually("replacements elsewhere", func() bool { return c.endpoints("shop", "web") == 9 && c.even("shop", "many", 30, "a", "c") })
-	if d := time.Since(start); d < 5*time.Second || d > 60*time.Second {
-		t.Errorf("replaced after %v, want about 5 s", d)
-	} else {
-		t.Logf("replaced after %v", d.Round(time.Millisecond))
-	}
-
-	// It comes back, and its agent says so.
-	c.members.liveness(controller.Alive, "b")
-	c.ready("b")
-	untainted := func(name string) bool {
-		node, err := c.admin.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
-		return err == nil && len(node.Spec.Taints) == 0
-	}
-	c.eventually("taints are gone", func() bool { return untainted("b") })
-
-	// Nobody is evicted by a leader that is cut off.
-	c.members.liveness(controller.Dead, "b", "c")
-	c.stays("no taints without a majority", 2*time.Second, func() bool { return untainted("c") })
-	c.members.liveness(controller.Alive, "b", "c")
-	c.ready("b")
-	c.ready("c")
-	c.eventually("no taints are left", func() bool { return untainted("b") && untainted("c") })
-
-	// A peer's record goes: its Node and its pods do too.
-	c.deploy("shop", "web", 12)
-	c.eventually("b is used again", func() bool { return c.count("shop", "web", "b") > 0 })
-	c.members.remove("b")
-	c.eventually("node and its pods are gone", func() bool {
-		_, err := c.admin.CoreV1().Nodes().Get(ctx, "b", metav1.GetOptions{})
-		return apierrors.IsNotFound(err) && c.count("shop", "web", "b") == 0 && c.endpoints("shop", "web") == 12
-	})
 
 	// Deletion cascades; a namespace takes everything with it.
 	must(t, c.admin.AppsV1().Deployments("shop").Delete(ctx, "web", metav1.DeleteOptions{PropagationPolicy: ptr.To(metav1.DeletePropagationForeground)}))
@@ -279,7 +250,10 @@ func (c *cluster) servesGateway(resource string) {
 }
 
 func TestALeaderCompletesTheDefinitionsOfTheOneBefore(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testALeaderCompletesTheDefinitionsOfTheOneBefore)
+}
+
+func testALeaderCompletesTheDefinitionsOfTheOneBefore(t *testing.T) {
 	c := newCluster(t)
 	all, err := gatewayapi.Definitions()
 	must(t, err)
@@ -297,7 +271,9 @@ func TestALeaderCompletesTheDefinitionsOfTheOneBefore(t *testing.T) {
 }
 
 // TestTermsLeakNothing runs three terms in one process.
-func TestTermsLeakNothing(t *testing.T) {
+func TestTermsLeakNothing(t *testing.T) { bubble.Run(t, testTermsLeakNothing) }
+
+func testTermsLeakNothing(t *testing.T) {
 	c := newCluster(t)
 	var after []int
 	for i := range 3 {
@@ -358,25 +334,6 @@ func (c *cluster) deploy(namespace, name string, replicas int32) {
 		Spec:       corev1.ServiceSpec{Selector: labels, Ports: []corev1.ServicePort{{Port: 80}}},
 	}, metav1.CreateOptions{})
 	must(c.t, err)
-}
-
-// ready plays the agent of a node that is back.
-func (c *cluster) ready(node string) {
-	c.t.Helper()
-	c.eventually("agent says ready", func() bool {
-		n, err := c.admin.CoreV1().Nodes().Get(c.t.Context(), node, metav1.GetOptions{})
-		if err != nil {
-			return false
-		}
-		for i := range n.Status.Conditions {
-			n.Status.Conditions[i].Status = corev1.ConditionFalse
-			if n.Status.Conditions[i].Type == corev1.NodeReady {
-				n.Status.Conditions[i].Status = corev1.ConditionTrue
-			}
-		}
-		_, err = c.admin.CoreV1().Nodes().UpdateStatus(c.t.Context(), n, metav1.UpdateOptions{})
-		return err == nil
-	})
 }
 
 // count is how many of a deployment's pods are bound to a node and not being deleted.
@@ -455,7 +412,7 @@ func (c *cluster) stays(what string, long time.Duration, ok func() bool) {
 	}
 }
 
-// members is gossip as the test wants it.
+// members are the peers of a cluster. All are alive.
 type members struct {
 	mu    sync.Mutex
 	all   map[string]controller.Member
@@ -502,16 +459,6 @@ func (m *members) set(name string, member controller.Member) {
 	m.change(func() { m.all[name] = member })
 }
 func (m *members) remove(name string) { m.change(func() { delete(m.all, name) }) }
-func (m *members) liveness(l controller.Liveness, names ...string) {
-	m.change(func() {
-		for _, name := range names {
-			member := m.all[name]
-			member.Liveness = l
-			m.all[name] = member
-		}
-	})
-}
-
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

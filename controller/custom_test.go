@@ -17,13 +17,15 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // Controllers that run already learn of a kind that is defined now: quotas count its
 // objects, the garbage collector follows their owners, a namespace takes them with it.
-func TestCustomResources(t *testing.T) {
-	t.Parallel()
+func TestCustomResources(t *testing.T) { bubble.Run(t, testCustomResources) }
+
+func testCustomResources(t *testing.T) {
 	c := newCluster(t)
 	ctx := t.Context()
 	stop := c.term()

@@ -13,6 +13,7 @@ import (
 	"k8s.io/kubectl/pkg/cmd/util"
 	"k8s.io/kubectl/pkg/polymorphichelpers"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -58,8 +59,9 @@ func (c *cluster) runsAlone(v string) {
 	})
 }
 
-func TestGoingBack(t *testing.T) {
-	t.Parallel()
+func TestGoingBack(t *testing.T) { bubble.Run(t, testGoingBack) }
+
+func testGoingBack(t *testing.T) {
 	c := newCluster(t)
 	defer c.term()()
 	c.deploy("default", "web", 4)

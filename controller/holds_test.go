@@ -17,7 +17,7 @@ import (
 	"k8s.io/kubernetes/pkg/controller/deployment/util"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/controller"
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
@@ -129,7 +129,10 @@ const stopFirst = "strategy: {type: Recreate}"
 func needsSecret(name string) string { return "envFrom: [{secretRef: {name: " + name + "}}]" }
 
 func TestAHeldUpdateKeepsThePreviousVersion(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAHeldUpdateKeepsThePreviousVersion)
+}
+
+func testAHeldUpdateKeepsThePreviousVersion(t *testing.T) {
 	c := newCluster(t)
 	stop := c.term()
 	defer func() { stop() }()
@@ -162,8 +165,9 @@ func TestAHeldUpdateKeepsThePreviousVersion(t *testing.T) {
 	}
 }
 
-func TestWhatHoldsAnUpdate(t *testing.T) {
-	t.Parallel()
+func TestWhatHoldsAnUpdate(t *testing.T) { bubble.Run(t, testWhatHoldsAnUpdate) }
+
+func testWhatHoldsAnUpdate(t *testing.T) {
 	c := newCluster(t)
 	var pushed atomic.Bool
 	slow := make(chan struct{})
@@ -182,8 +186,7 @@ func TestWhatHoldsAnUpdate(t *testing.T) {
 	}
 	defer c.term()()
 	step := func(name string, run func(a app, old types.UID)) {
-		t.Run(name, func(t *testing.T) {
-			c.t = t
+		c.step(name, func(t *testing.T) {
 			a := c.newApp("Deployment", name, stopFirst, "")
 			run(a, a.runs("1"))
 		})
@@ -211,8 +214,7 @@ func TestWhatHoldsAnUpdate(t *testing.T) {
 		a.stop()
 	})
 	for _, kind := range []string{"Deployment", "StatefulSet"} {
-		t.Run("replicas of a "+kind, func(t *testing.T) {
-			c.t = t
+		c.step("replicas of a "+kind, func(t *testing.T) {
 			a := c.newApp(kind, "pair", map[string]string{"Deployment": stopFirst}[kind], "")
 			both := func(v string) func() bool {
 				return func() bool {
@@ -268,26 +270,4 @@ func TestWhatHoldsAnUpdate(t *testing.T) {
 		a.update("3", needsSecret("never"), "")
 		a.eventually("it is replaced", only("3"))
 	})
-}
-
-func TestAPodStaysOnALostPeerWhileTheOthersAreFull(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t)
-	defer c.term()()
-	const large = "resources: {requests: {memory: 3Gi}}"
-	web, full := c.newApp("Deployment", "web", stopFirst, large), []app{}
-	for _, node := range []string{"b", "c"} {
-		a := c.newApp("Deployment", "on-"+node, stopFirst, "")
-		a.update("2", large, "nodeSelector: {kubernetes.io/hostname: "+node+"}")
-		a.runs("2")
-		full = append(full, a)
-	}
-	web.update("2", "", "nodeSelector: null, tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, "+
-		"effect: NoExecute, tolerationSeconds: 0}]")
-	web.runs("2")
-	c.members.liveness(controller.Dead, "a")
-	c.eventually("its peer is lost", func() bool { return !health.Ready(&web.pods()[0]) })
-	c.stays("the pod", 3*time.Second, func() bool { return c.spread("default", "web") == "1 0 0" })
-	full[0].stop()
-	c.eventually("it moves once there is room", func() bool { return c.spread("default", "web") == "0 1 0" })
 }

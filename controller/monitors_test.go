@@ -5,11 +5,16 @@ import (
 
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 )
 
 // The collector does not watch a kind without objects, and misses nothing by that.
 func TestFirstObjectOfAKindIsCollected(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testFirstObjectOfAKindIsCollected)
+}
+
+func testFirstObjectOfAKindIsCollected(t *testing.T) {
 	c := newCluster(t)
 	defer c.term()()
 	ctx, api := t.Context(), c.admin.NetworkingV1()

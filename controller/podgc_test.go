@@ -8,10 +8,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 )
 
 func TestAJobsPodThatIsDeletedBeforeItHasAPeerGoes(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAJobsPodThatIsDeletedBeforeItHasAPeerGoes)
+}
+
+func testAJobsPodThatIsDeletedBeforeItHasAPeerGoes(t *testing.T) {
 	c, ctx := newCluster(t), t.Context()
 	defer c.term()()
 	var job batchv1.Job

@@ -9,12 +9,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 	"github.com/rundigitalplatform/rookery/placement"
 )
 
 // Pods keep off a peer under pressure even if they prefer it, unless no other suits them.
 func TestAPeerUnderPressureIsTheLastChoice(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAPeerUnderPressureIsTheLastChoice)
+}
+
+func testAPeerUnderPressureIsTheLastChoice(t *testing.T) {
 	c := newCluster(t)
 	defer c.term()()
 	nodes := c.admin.CoreV1().Nodes()

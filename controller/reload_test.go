@@ -11,12 +11,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 	"github.com/rundigitalplatform/rookery/rollout"
 	"github.com/rundigitalplatform/rookery/rollout/reload"
 )
 
-func TestReload(t *testing.T) {
-	t.Parallel()
+func TestReload(t *testing.T) { bubble.Run(t, testReload) }
+
+func testReload(t *testing.T) {
 	c, ctx := newCluster(t), t.Context()
 	stop := c.term()
 	defer func() { stop() }()
@@ -68,8 +70,9 @@ func TestReload(t *testing.T) {
 	c.stays("no second restart, nor one by a new leader", 4*time.Second, func() bool { return stamp() == restarted })
 }
 
-func TestStatefulSetIsRolledBack(t *testing.T) {
-	t.Parallel()
+func TestStatefulSetIsRolledBack(t *testing.T) { bubble.Run(t, testStatefulSetIsRolledBack) }
+
+func testStatefulSetIsRolledBack(t *testing.T) {
 	c, ctx := newCluster(t), t.Context()
 	defer c.term()()
 	sets, labels := c.admin.AppsV1().StatefulSets("default"), map[string]string{"app": "db"}

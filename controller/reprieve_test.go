@@ -6,7 +6,9 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
@@ -95,4 +97,20 @@ func TestAPodHoldsItsVolumeWhileItsTolerationLasts(t *testing.T) {
 	if pods, next = site.overdue(next); len(pods) != 1 || pods[site.pods[0]] != untilPromoted || !next.IsZero() {
 		t.Errorf("%d are overdue, and the next at %s", len(pods), next)
 	}
+}
+
+func replicatedOn(name, primary string) *corev1.PersistentVolume {
+	pv, err := volume.Provision(claimOf(name), volume.Classes()[0], primary, nil)
+	if err != nil {
+		panic(err)
+	}
+	pv.Name, pv.Spec.CSI.VolumeHandle = name, name
+	pv.Annotations[volume.MadeAnnotation] = "true"
+	return pv
+}
+
+func claimOf(name string) *corev1.PersistentVolumeClaim {
+	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default", UID: types.UID(name)}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: name}}
+	claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
+	return claim
 }

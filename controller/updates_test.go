@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/kubernetes/pkg/controller/deployment/util"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -57,8 +58,9 @@ func (c *cluster) told(reason string) bool {
 }
 
 // TestUpdates takes new versions through their steps, while leaders come and go.
-func TestUpdates(t *testing.T) {
-	t.Parallel()
+func TestUpdates(t *testing.T) { bubble.Run(t, testUpdates) }
+
+func testUpdates(t *testing.T) {
 	c := newCluster(t)
 	stop := c.term()
 	defer func() { stop() }()
@@ -67,8 +69,7 @@ func TestUpdates(t *testing.T) {
 	c.becomes("the first version is there", func(v map[string]version) bool { return v["1"].ready == 4 && v[""].pods == 0 })
 	c.release("web", "1", "", `"rookery.io/update":"canary 25% 600ms, 50%"`)
 
-	t.Run("canary", func(t *testing.T) {
-		c.t = t
+	c.step("canary", func(t *testing.T) {
 		c.release("web", "2", "", "")
 		seen, ends, term := map[int]bool{}, time.Now().Add(time.Minute), 4
 		for step := 0; time.Now().Before(ends) && !seen[50]; step++ {
@@ -104,8 +105,7 @@ func TestUpdates(t *testing.T) {
 		})
 		c.scale("web", 4)
 	})
-	t.Run("crash loop", func(t *testing.T) {
-		c.t = t
+	c.step("crash loop", func(t *testing.T) {
 		c.release("web", "4", "CrashLoopBackOff", "")
 		c.becomes("it is taken back", func(v map[string]version) bool {
 			return v["3"] == version{4, 4, -1} && v["4"].pods == 0 && c.told("UpdateUndone")
@@ -117,8 +117,7 @@ func TestUpdates(t *testing.T) {
 		c.stays("the bad version does not come back", 500*time.Millisecond, func() bool { return c.versions("web")["4"].pods == 0 })
 		c.becomes("the stable version is back", func(v map[string]version) bool { return v["3"] == version{4, 4, -1} })
 	})
-	t.Run("errors", func(t *testing.T) {
-		c.t = t
+	c.step("errors", func(t *testing.T) {
 		c.answers.Store(&rollout.Answers{New: rollout.Count{Requests: 100, Failed: 1}, Old: rollout.Count{Requests: 1900}})
 		c.release("web", "4b", "", "")
 		c.becomes("it is tried", func(v map[string]version) bool { return v["4b"].weight == 50 })
@@ -127,26 +126,22 @@ func TestUpdates(t *testing.T) {
 		c.says("web", corev1.ConditionFalse, "20.0% of its 200 responses failed")
 		c.answers.Store(nil)
 	})
-	t.Run("blue-green", func(t *testing.T) {
-		c.t = t
+	c.step("blue-green", func(t *testing.T) {
 		c.release("web", "5", "", `"rookery.io/update":"blue-green 1s"`)
 		c.becomes("it has all connections, and the old one still runs", func(v map[string]version) bool { return v["5"] == version{4, 4, 100} && v["3"].ready == 4 })
 		c.becomes("the old one is gone", func(v map[string]version) bool { return v["5"] == version{4, 4, -1} && v["3"].pods == 0 })
 	})
-	t.Run("rolling", func(t *testing.T) {
-		c.t = t
+	c.step("rolling", func(t *testing.T) {
 		c.release("web", "6", "ImagePullBackOff", `"rookery.io/update":null,"rookery.io/undo":"auto"`)
 		c.becomes("a rolling update begins", func(v map[string]version) bool { return v["6"].pods > 0 })
 		c.release("web", "7", "CrashLoopBackOff", "")
 		c.becomes("a rolling update is taken back", func(v map[string]version) bool { return v["5"].ready == 4 && v["6"].pods+v["7"].pods == 0 })
 	})
-	t.Run("not possible", func(t *testing.T) {
-		c.t = t
+	c.step("not possible", func(t *testing.T) {
 		c.release("web", "8", "", `"rookery.io/update":"canary 5%, ","rookery.io/undo":null`)
 		c.becomes("a rolling update, and an event", func(v map[string]version) bool { return v["8"].ready == 4 && c.told("UpdateNotPossible") })
 	})
-	t.Run("not possible, and undone", func(t *testing.T) {
-		c.t = t
+	c.step("not possible, and undone", func(t *testing.T) {
 		recreate := []byte(`{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`)
 		if _, err := c.admin.AppsV1().Deployments("default").Patch(t.Context(), "web", types.MergePatchType, recreate, metav1.PatchOptions{}); err != nil {
 			t.Fatal(err)

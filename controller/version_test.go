@@ -8,13 +8,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // The cluster's Nodes declare no features, as those of older peers.
 func TestAPodWithOptionsWaitsForAPeerThatKnowsThem(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAPodWithOptionsWaitsForAPeerThatKnowsThem)
+}
+
+func testAPodWithOptionsWaitsForAPeerThatKnowsThem(t *testing.T) {
 	c := newCluster(t)
 	defer c.term()()
 	pods, pod := c.admin.CoreV1().Pods("default"), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
