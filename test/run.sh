@@ -19,7 +19,7 @@ shift
 linked=$PWD/bin/tests/linked
 mkdir -p "$linked" "$results"
 rm -rf "$results/$name".*
-export ROOKERY_LAB_LOGS=$results/$name.logs
+export ROOKERY_LAB_LOGS=$results/$name.logs ROOKERY_LAB_STARTS=$results/$name.starts
 # Linkers and tests end before their memory matters; what runs in a lab has its own environment.
 export GOGC=${GOGC:-300}
 echo "=== $name"

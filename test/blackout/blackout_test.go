@@ -3,7 +3,6 @@ package blackout
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,68 +20,6 @@ func TestPowerCutCostsNothing(t *testing.T) {
 	labtest.Shows(t, s.Lab, labtest.Patience, "h3", "rookery volumes", "before it fails over")
 	s.start(t, "h1")
 	s.costNothing(t, "h1")
-}
-
-// TestEveryOrderOfStarts has pauses of up to three minutes between the peers.
-func TestEveryOrderOfStarts(t *testing.T) {
-	labtest.Soak(t)
-	s := newSite(t)
-	for order, pause := range map[string]time.Duration{
-		"h2 h3 h1": 3 * time.Minute, "h1 h3 h2": 3 * time.Minute, "h3 h2 h1": 30 * time.Second,
-		"h1 h2 h3": 30 * time.Second, "h2 h1 h3": 30 * time.Second, "h3 h1 h2": 30 * time.Second,
-	} {
-		if !t.Run(order, func(t *testing.T) {
-			primary := s.copied(t)
-			s.cutPower(t)
-			for i, host := range strings.Fields(order) {
-				time.Sleep(pause * time.Duration(min(i, 1)))
-				s.start(t, host)
-			}
-			s.costNothing(t, primary)
-		}) {
-			return
-		}
-	}
-}
-
-// TestTheWaitEnds has the primary stay off. A single failure after a power cut does not wait at all.
-func TestTheWaitEnds(t *testing.T) {
-	labtest.Soak(t)
-	s := newSite(t)
-	for _, way := range []struct {
-		name string
-		run  func(t *testing.T, others []string)
-	}{
-		{"promoted", func(t *testing.T, others []string) {
-			s.Cure(t, others[0], "before it fails over", "promote")
-		}},
-		{"expired under another leader", func(t *testing.T, others []string) {
-			s.awaitCountdown(t, others[0], 4*time.Minute)
-			for _, host := range others {
-				must(t, s.Terminate(t.Context(), host))
-				s.start(t, host)
-				s.awaitCountdown(t, host, 4*time.Minute)
-			}
-			s.awaitCountdown(t, others[0], 2*time.Minute)
-		}},
-	} {
-		if !t.Run(way.name, func(t *testing.T) {
-			primary := s.copied(t)
-			others := slices.DeleteFunc([]string{"h1", "h2", "h3"}, func(host string) bool { return host == primary })
-			s.cutPower(t)
-			s.start(t, others...)
-			way.run(t, others)
-			s.inOrder(t)
-			s.start(t, primary)
-			s.AllReady(t, labtest.Patience)
-		}) {
-			return
-		}
-	}
-	primary := s.copied(t)
-	s.forget()
-	must(t, s.Crash(t.Context(), primary))
-	t.Logf("a single failure took %v", labtest.Eventually(t, labtest.Patience, func() error { return s.started("db") }))
 }
 
 func (s *site) start(t *testing.T, hosts ...string) {

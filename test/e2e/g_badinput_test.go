@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,16 +40,8 @@ func TestBadManifests(t *testing.T) {
 // blank starts a lab of one host with Podman and no peer.
 func blank(t *testing.T) (*lab.Lab, func(argv ...string) (string, error)) {
 	t.Helper()
-	dir := filepath.Join(os.TempDir(), "rookery-"+strings.ToLower(strings.ReplaceAll(t.Name(), "/", "-")))
-	l, err := lab.Up(t.Context(), lab.Options{Dir: dir, Peers: 1, Bin: "../../bin", Blank: true, System: shared.System}, func(string) {})
-	t.Cleanup(func() {
-		if err := lab.Down(context.Background(), dir); err != nil {
-			t.Error(err)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	name := fmt.Sprintf("%.20s", strings.ToLower(strings.TrimPrefix(t.Name(), "Test"))) // a lab's path has to be short
+	l := labtest.Start(t, name, lab.Options{Peers: 1, Blank: true, System: shared.System})
 	return l, func(argv ...string) (string, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()

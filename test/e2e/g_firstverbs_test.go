@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -9,21 +8,13 @@ import (
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/test/lab"
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // A machine makes a cluster by mistake, is told so when it is to join another, leaves its own, and joins.
 func TestInitJoinAndReset(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(os.TempDir(), "rookery-initjoin")
-	l, err := lab.Up(t.Context(), lab.Options{Dir: dir, Peers: 2, Bin: "../../bin", Blank: true, System: shared.System}, func(string) {})
-	t.Cleanup(func() {
-		if err := lab.Down(context.Background(), dir); err != nil {
-			t.Error(err)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := labtest.Start(t, "initjoin", lab.Options{Peers: 2, Blank: true, System: shared.System})
 	expect := func(host, script string, succeeds bool, says string) string {
 		t.Helper()
 		out, err := l.Run(t.Context(), host, "sh", "-c", script)

@@ -2,13 +2,13 @@ package e2e
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/test/lab"
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // sshd starts Debian's SSH server in a host, whose /usr/local/bin is empty. It greets as a talkative .bashrc does.
@@ -53,16 +53,7 @@ sleep 1; kill -INT -- -$!; wait; tc qdisc del dev eth0 root; cat $HOME/said`
 // A machine that has Podman, and can be reached by SSH, becomes a peer by one command, and gets newer versions by another.
 func TestPeersAdd(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(os.TempDir(), "rookery-testpeersadd")
-	l, err := lab.Up(t.Context(), lab.Options{Dir: dir, Peers: 2, Bin: "../../bin", Blank: true, System: shared.System}, func(string) {})
-	t.Cleanup(func() {
-		if err := lab.Down(context.Background(), dir); err != nil {
-			t.Error(err)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := labtest.Start(t, "peersadd", lab.Options{Peers: 2, Blank: true, System: shared.System})
 	run := func(host string, argv ...string) string {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)

@@ -39,11 +39,9 @@ func lossSite(t *testing.T) *loss.Site {
 // In each way that a machine can go, its pods and its volume move once or not at all, as the table says. After an
 // announced end the volume has what its pod wrote last.
 func TestWaysOfGoing(t *testing.T) {
+	labtest.Soak(t) // with -short: the test of this name in test/sim, and TestLosingAPeer
 	site := lossSite(t)
 	for _, way := range loss.Ways() {
-		if testing.Short() && way.Name != "leader-poweroff" {
-			continue
-		}
 		if !t.Run(way.Name, func(t *testing.T) { walkWay(t, site, way) }) {
 			return // the cluster may not be whole
 		}

@@ -56,6 +56,7 @@ spec:
 // many more of these, on pretended machines. ROOKERY_SEED and ROOKERY_RUNS choose some; a seed that has failed stays among those
 // of the full test.
 func TestNeverTwoHolders(t *testing.T) {
+	labtest.Soak(t) // with -short: the walks of test/sim, and TestPodsThatRunOnce for the real freezer
 	number := func(name string, otherwise int) int {
 		if n, err := strconv.Atoi(os.Getenv(name)); err == nil {
 			return n

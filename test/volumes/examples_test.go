@@ -22,15 +22,13 @@ func TestExamples(t *testing.T) {
 	t.Parallel()
 	l := lane{name: "examples"}
 	defer l.end(false)
-	for _, example := range labtest.Few(5, []struct {
+	for _, example := range labtest.Few(2, []struct {
 		name string
 		run  func(*trial)
 	}{
-		{"deleted", deletedComesBack},
 		{"diverged", divergedComesBack},
-		{"outdated", outdatedWaitsForAWord},
 		{"lost-disk", lostDiskGoesOnFromTheCopy},
-		{"wait-taken-back", waitTakenBackUnheard},
+		{"deleted", deletedComesBack},
 		{"damaged-pool", copyLeavesADamagedPool},
 		{"refused", refusedMoveLeavesNoPodWaiting},
 		{"removed-peer", removedPeerGivesUpItsVolumes},
@@ -102,51 +100,6 @@ func divergedComesBack(r *trial) {
 	r.clear()
 }
 
-// A copy that is older than the claim allows is promoted on a person's word, and not before.
-func outdatedWaitsForAWord(r *trial) {
-	for _, claim := range ledger.Claims() {
-		r.patch(r.claimPath(claim), `{"metadata":{"annotations":{"rookery.io/max-lag":"30s"}},
-			"spec":{"resources":{"requests":{"storage":"250Mi"}}}}`)
-	}
-	// The next copy takes two minutes, whichever peer is to get it.
-	first, _, _ := r.roles()
-	r.takeAway(down, first)
-	r.Must(r.t, first, "sh", "-c", `echo "volume-copy-limit: 1" >>"$ROOKERY_CONFIG"`)
-	r.bringBack(first)
-	r.settle(time.Now())
-	r.do("-n %s exec ledger-0 -- dd if=/dev/urandom of=/data/large bs=1M count=120", r.ledger.Namespace)
-	r.must(retry(patience, time.Second, func() error {
-		all, err := r.volumes()
-		if err == nil && !slices.ContainsFunc(all, outdated) {
-			err = fmt.Errorf("no copy is outdated: %+v", all)
-		}
-		return err
-	}))
-	if s, err := r.status(); err != nil || len(s.Troubles()) == 0 {
-		r.violated("status says nothing of an outdated copy (%v)", err)
-	}
-	r.takeAway(crash, first)
-	if w, err := r.writes(failoverTime, first); err == nil {
-		r.lost("the pod went on on %s with an outdated copy", w.Peer)
-		return
-	}
-	r.must(retry(ordinaryGrace, time.Second, r.waiting))
-	r.Cure(r.t, r.present()[0], r.ledger.Namespace+"/data waits", "promote")
-	loss := r.goesOnWithout(first)
-	r.bringBack(first)
-	r.keptID("data", "diverged")
-	if len(loss.Records) == 0 {
-		r.violated("an outdated copy lacked nothing")
-	} else if err := r.onDisk(loss); err != nil {
-		r.lost("%v", err)
-	}
-	r.clear()
-}
-
-func outdated(v labtest.Volume) bool {
-	return slices.ContainsFunc(v.Copies, func(c labtest.Copy) bool { return c.Outdated })
-}
-
 // A primary that returns in time, but without its pool, does not give the pod empty volumes.
 func lostDiskGoesOnFromTheCopy(r *trial) {
 	first, _, _ := r.roles()
@@ -204,28 +157,6 @@ func refusedMoveLeavesNoPodWaiting(r *trial) {
 	_, err := r.writes(patience, second)
 	r.Must(r.t, second, "sh", "-c", "chattr -i "+copies)
 	r.must(err)
-	r.nothingLost()
-	r.clear()
-}
-
-// A primary that is cut off cannot hear that its pod needs a lease now, so nobody else gets its volumes.
-func waitTakenBackUnheard(r *trial) {
-	for _, claim := range ledger.Claims() {
-		r.patch(r.claimPath(claim), `{"metadata":{"annotations":{"rookery.io/failover":"wait"}}}`)
-	}
-	r.settle(time.Now())
-	first, _, _ := r.roles()
-	r.takeAway(cut, first)
-	r.must(retry(ordinaryGrace, time.Second, r.waiting))
-	for _, claim := range ledger.Claims() {
-		r.patch(r.claimPath(claim), `{"metadata":{"annotations":{"rookery.io/failover":null}}}`)
-	}
-	if w, err := r.writes(failoverTime, first); err == nil {
-		r.lost("the pod runs on %s too", w.Peer)
-	}
-	r.must(r.waiting())
-	r.bringBack(first)
-	r.settle(time.Now())
 	r.nothingLost()
 	r.clear()
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 	"github.com/rundigitalplatform/rookery/test/lab/ledger"
 )
 
@@ -17,9 +18,10 @@ import (
 // ROOKERY_SEED is the first seed, ROOKERY_RUNS how many, ROOKERY_STEPS their length, ROOKERY_PARALLEL the number of
 // labs. A seed fixes the steps and the stores, but not the timing of real peers.
 func TestWalk(t *testing.T) {
+	labtest.Soak(t) // with -short: the walks of test/sim
 	t.Parallel()
 	runs := 12
-	if testing.Short() || os.Getenv("ROOKERY_SEED") != "" {
+	if os.Getenv("ROOKERY_SEED") != "" {
 		runs = 1
 	}
 	first, steps := number(t, "ROOKERY_SEED", 1), number(t, "ROOKERY_STEPS", 12)
@@ -32,7 +34,7 @@ func TestWalk(t *testing.T) {
 	var forming sync.Mutex // clusters that form all at once starve those that run
 	for i := range min(number(t, "ROOKERY_PARALLEL", 2), len(todo.left)) {
 		labs.Go(func() {
-			l := lane{name: fmt.Sprint("walk", i), forming: &forming, fragile: !testing.Short()}
+			l := lane{name: fmt.Sprint("walk", i), forming: &forming, fragile: true}
 			defer l.end(false)
 			for seed, ok := todo.next(l.site); ok; seed, ok = todo.next(l.site) {
 				if !t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -50,8 +52,7 @@ func TestWalk(t *testing.T) {
 func walkSeed(t *testing.T, s *site, seed, steps int, measured *figures) {
 	t.Cleanup(func() {
 		if t.Failed() {
-			form := map[bool]string{true: " SHORT="}[s.Fragile]
-			t.Logf("again: ROOKERY_SEED=%d ROOKERY_STEPS=%d make lab-test RUN=TestWalk%s", seed, steps, form)
+			t.Logf("again: ROOKERY_SEED=%d ROOKERY_STEPS=%d make lab-test RUN=TestWalk SHORT=", seed, steps)
 		}
 	})
 	w := &walk{trial: newTrial(t, s, fmt.Sprint("seed-", seed)), figures: measured, size: ledger.Size}

@@ -34,6 +34,7 @@ spec:
 
 // The volumes of two machines are pinned, and their pods need no lease. A pod that runs already gets one when a third peer joins.
 func TestAThirdPeerJoinsUnderARunningPod(t *testing.T) {
+	labtest.Soak(t) // with -short: the test of this name in test/sim, where the third is no witness
 	t.Parallel()
 	c := labtest.Cluster{Lab: labtest.Start(t, "third", lab.Options{Peers: 2, VolumeDisks: true})}
 	c.Apply(t, "h1", writer)

@@ -4,6 +4,7 @@ package labtest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -153,7 +154,24 @@ func tailLogs(dir string) {
 }
 
 func directory(name string) string {
+	noteStart(name)
 	return filepath.Join(os.TempDir(), fmt.Sprintf("rookery-%s-%d", name, os.Getpid()))
+}
+
+// noteStart adds a lab to the list in ROOKERY_LAB_STARTS, which test/labcount.sh holds to its limit.
+func noteStart(name string) {
+	path := os.Getenv("ROOKERY_LAB_STARTS")
+	if path == "" {
+		return
+	}
+	list, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err == nil {
+		_, err = fmt.Fprintln(list, filepath.Base(os.Args[0]), name)
+		err = errors.Join(err, list.Close())
+	}
+	if err != nil {
+		panic(err)
+	}
 }
 
 // end ends a lab, unless it is to be kept.
