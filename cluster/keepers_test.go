@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
 	"github.com/rundigitalplatform/rookery/internal/dev/testport"
+	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -400,7 +401,7 @@ func TestGossipOverBrokenLinks(t *testing.T) {
 	}
 	defer l.Close()
 	to := memberlist.Address{Addr: l.Addr().String(), Name: "b"}
-	conn, err := (&transport{links: brokenLinks{reverse.ErrRetired}}).DialAddressTimeout(to, time.Minute)
+	conn, err := (&transport{stack: sockets.OrKernel(nil), links: brokenLinks{reverse.ErrRetired}}).DialAddressTimeout(to, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -423,7 +424,7 @@ func TestOptionsOfConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := errors.Join(shortenQueue(conn), notForever(conn)); err != nil {
+	if err := errors.Join(shortenQueue(conn), sockets.OrKernel(nil).SetUserTimeout(conn, unheard)); err != nil {
 		t.Fatal(err)
 	}
 	raw, err := conn.(*net.TCPConn).SyscallConn()

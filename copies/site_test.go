@@ -29,6 +29,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/test/poll"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
@@ -95,6 +96,7 @@ func versioned(f *clienttesting.Fake, objects clienttesting.ObjectTracker) {
 }
 
 func newSite(t *testing.T, names ...string) *site {
+	privileged.Require(t)
 	//lint:ignore SA1019 its module has no other
 	client, kept := fake.NewClientset(), fakesnapshots.NewSimpleClientset()
 	versioned(&client.Fake, client.Tracker())

@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
 
@@ -39,6 +40,7 @@ func TestPortsAreHeldBeforeTheyClose(t *testing.T) {
 }
 
 func TestAClosingPortKeepsItsBacklogAndAnswersNobodyElse(t *testing.T) {
+	privileged.Require(t)
 	l, err := listen(t.Context(), sockets.Kernel{}, 0)
 	must(t, err)
 	defer l.Close()

@@ -7,11 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/network/nft/nfttest"
 )
 
 func TestCheckFindsWhatTheTestsNeed(t *testing.T) {
-	needRoot(t)
+	privileged.Require(t)
 	before, err := os.Readlink("/proc/self/ns/net")
 	if err != nil {
 		t.Fatal(err)
@@ -91,16 +92,4 @@ func TestCheckPorts(t *testing.T) {
 			t.Errorf("%s: %+v, want the cure %q", rules, f, want)
 		}
 	}
-}
-
-// needRoot fails a test that cannot run, unless the caller has asked to go without.
-func needRoot(t *testing.T) {
-	t.Helper()
-	if os.Geteuid() == 0 {
-		return
-	}
-	if os.Getenv("ROOKERY_SKIP_ROOT") == "1" {
-		t.Skip("needs root")
-	}
-	t.Fatal("needs root: run as root, or set ROOKERY_SKIP_ROOT=1 to go without")
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
@@ -80,12 +81,7 @@ func newLab(t testing.TB, hosts int, backend string) *lab {
 // "64"; the pods' addresses come in that order. Machines talk by IPv4 where they have it.
 func newLabOf(t testing.TB, hosts int, backend, families string) *lab {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		if os.Getenv("ROOKERY_SKIP_ROOT") == "1" {
-			t.Skip("needs root")
-		}
-		t.Fatal("needs root: run as root, or set ROOKERY_SKIP_ROOT=1 to go without")
-	}
+	privileged.Require(t)
 	if t, ok := t.(*testing.T); ok {
 		t.Parallel() // most of it is waiting
 	}

@@ -16,6 +16,7 @@ import (
 	kruntime "k8s.io/apimachinery/pkg/runtime"
 	ktesting "k8s.io/client-go/testing"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/memory"
 )
@@ -59,6 +60,7 @@ func TestWaitingReasons(t *testing.T) {
 }
 
 func TestMissingSecretArrives(t *testing.T) {
+	privileged.Require(t)
 	inWorld(t, func(w *world) {
 		w.create(`
 metadata: {name: a}

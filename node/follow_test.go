@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 	ktesting "k8s.io/client-go/testing"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 const filesPod = `
@@ -49,6 +51,7 @@ func (w *world) file(pod, volume, name string) string {
 
 // Files follow what they are made from, at once, and nobody asks for what did not change.
 func TestFilesFollow(t *testing.T) {
+	privileged.Require(t)
 	fixed := configMap("fixed", "1", "fixed")
 	fixed.Immutable = new(true)
 	inWorld(t, func(w *world) {

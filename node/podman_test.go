@@ -27,6 +27,7 @@ import (
 	"k8s.io/client-go/tools/remotecommand"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
@@ -48,12 +49,7 @@ func startPodman(t *testing.T) (socket string) { return startPodmanWith(t, "", 0
 
 // startPodmanWith has a registries.conf and, unless it is 0, so many bytes of storage.
 func startPodmanWith(t *testing.T, registries string, storage int) (socket string) {
-	if os.Getenv("ROOKERY_SKIP_PODMAN") == "1" {
-		t.Skip("ROOKERY_SKIP_PODMAN=1")
-	}
-	if os.Getuid() != 0 {
-		t.Fatal("run as root, or set ROOKERY_SKIP_PODMAN=1")
-	}
+	privileged.Require(t)
 	// conmon leaves its parent; here it becomes this process's child.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		t.Fatal(err)
@@ -175,7 +171,7 @@ func TestOnPodman(t *testing.T) {
 	ctx := context.Background()
 	busybox, err := os.ReadFile("/bin/busybox")
 	if err != nil {
-		t.Fatalf("%v: install busybox-static, or set ROOKERY_SKIP_PODMAN=1", err)
+		t.Fatalf("%v: install busybox-static", err)
 	}
 	files := []image.File{{Path: "/bin/busybox", Mode: 0o755, Data: busybox}, {Path: "/etc", Dir: true}, {Path: "/tmp", Dir: true, Mode: 0o1777}}
 	for _, name := range []string{"sh", "echo", "cat", "sleep", "test", "hostname", "tr"} {

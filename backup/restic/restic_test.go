@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 	"github.com/rundigitalplatform/rookery/internal/leaf/thread"
 	"github.com/rundigitalplatform/rookery/test/poll"
@@ -47,9 +48,7 @@ type site struct {
 
 func newSite(t *testing.T, repository string) *site {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Fatal("mounts need root")
-	}
+	privileged.Require(t)
 	s := &site{
 		Repository: Repository{Access: Access{Address: repository, Password: []byte("horse\n")}, Dir: t.TempDir()},
 		job:        Job{Cluster: "ab", Volume: "pv-1", Claim: "shop/data"}, source: Source{Dir: t.TempDir(), Peer: "h1"},
@@ -213,9 +212,7 @@ func TestTheLockOfAKilledResticIsRemoved(t *testing.T) {
 }
 
 func TestResticSeesAVolumeReadOnlyAndFollowsNoLink(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Fatal("mounts need root")
-	}
+	privileged.Require(t)
 	dir := t.TempDir()
 	must(t, os.Symlink(t.TempDir(), filepath.Join(dir, "link")))
 	m, err := Repository{Dir: t.TempDir()}.mount(dir, "shop/data", false)
@@ -246,9 +243,7 @@ func pretend(t *testing.T, script string) Repository {
 }
 
 func TestOnlyFilesThatVanishFromALiveVolumeMayBeMissing(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Fatal("mounts need root")
-	}
+	privileged.Require(t)
 	r, dir := pretend(t, `echo "$SAID" >&2; echo '{"message_type":"summary","snapshot_id":"12345678"}'; exit 3`), t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "there"), nil, 0o600))
 	at, err := r.mount(dir, "shop/data", false)
@@ -331,6 +326,7 @@ func TestHowChangesAreFound(t *testing.T) {
 }
 
 func TestAnUnreadableFileIsNamedAndTheRestIsSaved(t *testing.T) {
+	privileged.Require(t)
 	r := pretend(t, `echo '{"message_type":"error","error":{"Err":5},"during":"archival","item":"shop/data/bad"}' >&2
 echo '{"message_type":"summary","snapshot_id":"12345678","files_new":2}'; exit 3`)
 	at, err := r.mount(t.TempDir(), "shop/data", false)

@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/mirror"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 func TestDifference(t *testing.T) {
+	privileged.Require(t)
 	for change, want := range map[string]string{
 		"chown -R 5 .; chmod 0 d/f; touch -d @1 d/f; mkfifo pipe": "",
 		"echo y >d/f; touch -r ../a/d/f d/f":                      "d/f",

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/leaf/seal"
 	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
@@ -67,9 +68,10 @@ type machine struct {
 }
 
 func newMachine(t *testing.T) *machine {
+	privileged.Require(t)
 	fuse, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
-	if err != nil || os.Geteuid() != 0 {
-		t.Fatalf("this needs root and /dev/fuse: %v", err)
+	if err != nil {
+		t.Fatalf("this needs /dev/fuse: %v", err)
 	}
 	fuse.Close()
 	server := httptest.NewTLSServer(http.HandlerFunc(peer))

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/mirror"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 
@@ -96,6 +97,7 @@ func render(t *testing.T, dir string) (text string) {
 
 // inMemory is a directory whose syncfs does not wait for the writes of other tests.
 func inMemory(t *testing.T, dir string) string {
+	privileged.Require(t)
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, ""); err != nil {
 		t.Fatalf("this needs a tmpfs: %v", err)
 	}

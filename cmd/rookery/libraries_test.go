@@ -11,6 +11,9 @@ import (
 
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/util/workqueue"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
+	"github.com/rundigitalplatform/rookery/peer"
 )
 
 // Were it not for package quietqueues, each named queue would wake twice a second.
@@ -28,7 +31,7 @@ func TestNamedQueuesDoNotMeasure(t *testing.T) {
 
 // Kubernetes' controllers guard their workers with HandleCrash, which by default panics again.
 func TestPanicOfAWorkerIsSurvived(t *testing.T) {
-	if err := setUpLibraries(slog.New(slog.DiscardHandler)); err != nil {
+	if err := peer.SetUpLibraries(slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	defer func() {
@@ -50,9 +53,7 @@ func TestTimeZonesAreCarried(t *testing.T) {
 		}
 		return
 	}
-	if os.Geteuid() != 0 {
-		t.Fatal("needs root to hide the machine's own")
-	}
+	privileged.Require(t)
 	hide := `for dir in /usr/share/zoneinfo /usr/share/lib/zoneinfo /usr/lib/locale/TZ /etc/zoneinfo; do [ ! -d $dir ] || mount -t tmpfs none $dir; done; exec "$0" "$@"`
 	cmd := exec.Command("unshare", "--mount", "sh", "-ec", hide, os.Args[0], "-test.run=^TestTimeZonesAreCarried$")
 	cmd.Env = append(os.Environ(), "WITHOUT_ZONEINFO=1")

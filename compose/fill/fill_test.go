@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 )
@@ -34,9 +35,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, await func(*v1.PersistentVolume)) *site {
-	if os.Geteuid() != 0 {
-		t.Fatal("it takes root to give files away")
-	}
+	privileged.Require(t)
 	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "app", Name: "data"}}
 	claim.Labels = map[string]string{compose.ClaimLabel: compose.DirectoryClaim}
 	pv, err := volume.Provision(claim, volume.Classes()[0], "h1", nil)

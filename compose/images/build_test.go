@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 	"github.com/rundigitalplatform/rookery/internal/leaf/thread"
 )
@@ -127,9 +128,7 @@ func TestBuilderIsThePodmanOfThePeer(t *testing.T) {
 }
 
 func TestABuildReadsWhatWasChecked(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Fatal("mounting needs root")
-	}
+	privileged.Require(t)
 	top := t.TempDir()
 	app := top + "/app"
 	r := recipe{

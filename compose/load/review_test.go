@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 )
 
@@ -84,9 +85,7 @@ func TestAMountedDotEnvIsReviewed(t *testing.T) {
 }
 
 func TestIncludesAreReadAsTheyWereChecked(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Fatal("mounting needs root")
-	}
+	privileged.Require(t)
 	top, peer := t.TempDir(), t.TempDir()
 	t.Chdir(top)
 	write := func(word string) {

@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
@@ -117,6 +118,7 @@ func gone(path string) func() bool {
 }
 
 func TestAnEditOrARequestStartsARun(t *testing.T) {
+	privileged.Require(t)
 	s := newSite(t, `echo '{"Again": 3600000000000, "Memo": "bWVtbw=="}'`)
 	s.put("site", "generation: 1", "bundle: {}")
 	s.start()
@@ -136,6 +138,7 @@ func TestAnEditOrARequestStartsARun(t *testing.T) {
 }
 
 func TestARunEndsWithItsSourceAndItsTerm(t *testing.T) {
+	privileged.Require(t)
 	s := newSite(t, `echo $$ >>pids; exec sleep 1000`)
 	s.put("a", "", "bundle: {}")
 	end := s.start()
@@ -164,6 +167,7 @@ func TestARunEndsWithItsSourceAndItsTerm(t *testing.T) {
 }
 
 func TestRunsThatFailAreReported(t *testing.T) {
+	privileged.Require(t)
 	s := newSite(t, `printf 'panic: boom\n\ngoroutine 1\n' >&2; exit 2`)
 	s.put("crashes", "", "bundle: {}")
 	s.put("unreadable", "", "bundle: {}, interval: 1d")

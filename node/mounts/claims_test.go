@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/directory"
@@ -95,6 +96,7 @@ func TestLostVolume(t *testing.T) {
 }
 
 func TestFSGroupOfVolume(t *testing.T) {
+	privileged.Require(t)
 	dir := t.TempDir()
 	file, outside := filepath.Join(dir, "below", "file"), filepath.Join(t.TempDir(), "outside")
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {

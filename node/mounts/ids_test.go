@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )
 
@@ -37,7 +38,7 @@ func TestIDsAreOfOnePodOnly(t *testing.T) {
 
 // A pod with users of its own finds its files owned by them, and its root is nobody outside.
 func TestFilesBelongToThePodsUsers(t *testing.T) {
-	root(t)
+	privileged.Require(t)
 	m := New(t.TempDir(), &issuer{}, nil)
 	pod := podOf(t, `{hostUsers: false, containers: [{name: web, terminationMessagePath: /dev/termination-log, volumeMounts: [{name: v, mountPath: /v}, {name: v, mountPath: /w, subPath: sub}]}], volumes: [{name: v, emptyDir: {}}]}`)
 	if _, err := m.Setup(t.Context(), pod, spec.PodInfo{}, objects{}); err != nil {

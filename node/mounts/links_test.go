@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )
@@ -40,9 +41,7 @@ func TestABorrowedPartIsNoLink(t *testing.T) {
 }
 
 func TestAPersistentVolumeIsMountedAsItWasChecked(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Fatal("mounting needs root")
-	}
+	privileged.Require(t)
 	m, data := New(t.TempDir(), &issuer{}, nil), t.TempDir()
 	m.UseDataDir(t.TempDir())
 	pod := podOf(t, "{containers: [{name: web, volumeMounts: [{name: v, mountPath: /v}]}], volumes: [{name: v, persistentVolumeClaim: {claimName: c}}]}")

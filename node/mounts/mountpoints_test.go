@@ -8,11 +8,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )
 
 func TestAPodWaitsForALateMount(t *testing.T) {
+	privileged.Require(t)
 	dir, disk := t.TempDir(), t.TempDir()
 	mount := func() error { return unix.Mount("nas", disk, "tmpfs", 0, "") }
 	if err := mount(); err != nil {

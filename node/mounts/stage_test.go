@@ -10,20 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
-
-func root(t *testing.T) {
-	t.Helper()
-	if os.Getuid() == 0 {
-		return
-	}
-	if os.Getenv("ROOKERY_SKIP_ROOT") == "1" {
-		t.Skip("mounts need root")
-	}
-	t.Fatal("mounts need root; set ROOKERY_SKIP_ROOT=1 to go without")
-}
 
 // setup makes the volumes of a pod with one container, and its mounts.
 func setup(t *testing.T, manifest string) (m *Manager, pod *v1.Pod, mounts func() ([]runtime.Mount, error)) {
@@ -43,7 +33,7 @@ func setup(t *testing.T, manifest string) (m *Manager, pod *v1.Pod, mounts func(
 // A pod that exchanges its subPath for a link to the host's files, after it was looked
 // at and before the engine binds it, gets what was looked at.
 func TestSubPathCannotBeExchanged(t *testing.T) {
-	root(t)
+	privileged.Require(t)
 	m, pod, mounts := setup(t, `{containers: [{name: web, volumeMounts: [{name: v, mountPath: /v, subPath: sub}]}], volumes: [{name: v, emptyDir: {}}]}`)
 	list, err := mounts()
 	if err != nil {
@@ -74,7 +64,7 @@ func TestSubPathCannotBeExchanged(t *testing.T) {
 
 // What was mounted from the host is not removed with the pod.
 func TestCleanupLeavesTheHostsFiles(t *testing.T) {
-	root(t)
+	privileged.Require(t)
 	host := t.TempDir()
 	if err := errors.Join(os.MkdirAll(host+"/a b/c", 0o755), os.WriteFile(host+"/a b/c/file", []byte("host"), 0o644)); err != nil {
 		t.Fatal(err)
@@ -102,7 +92,7 @@ func TestCleanupLeavesTheHostsFiles(t *testing.T) {
 
 // What is staged for a container is counted once, as the volume's, and what is the host's is not.
 func TestStagedIsNoDiskOfThePod(t *testing.T) {
-	root(t)
+	privileged.Require(t)
 	host := t.TempDir()
 	if err := errors.Join(os.Mkdir(host+"/sub", 0o755), os.WriteFile(host+"/sub/file", make([]byte, 1<<20), 0o644)); err != nil {
 		t.Fatal(err)
@@ -130,7 +120,7 @@ func TestStagedIsNoDiskOfThePod(t *testing.T) {
 
 // A subPath of a projected volume stays what it was when the container started.
 func TestSubPathOfAFile(t *testing.T) {
-	root(t)
+	privileged.Require(t)
 	m, pod, mounts := setup(t, `{containers: [{name: web, volumeMounts: [{name: c, mountPath: /k, subPath: k}]}], volumes: [{name: c, configMap: {name: c}}]}`)
 	list, err := mounts()
 	if err != nil {
@@ -145,7 +135,7 @@ func TestSubPathOfAFile(t *testing.T) {
 }
 
 func TestRecursiveReadOnly(t *testing.T) {
-	root(t)
+	privileged.Require(t)
 	host := t.TempDir()
 	if err := os.Mkdir(host+"/below", 0o755); err != nil {
 		t.Fatal(err)

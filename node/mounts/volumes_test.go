@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )
 
@@ -131,6 +132,7 @@ func tree(t *testing.T, dir string) string {
 }
 
 func TestContents(t *testing.T) {
+	privileged.Require(t)
 	src := objects{
 		configMaps: map[string]map[string]string{"c": {"k": "v", "l": "w"}},
 		secrets:    map[string]map[string]string{"s": {"p": "hush"}},

@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 func TestSort(t *testing.T) {
@@ -35,6 +37,7 @@ func TestSort(t *testing.T) {
 
 // What others have mounted is not deleted, and neither is anything else then.
 func TestSomebodyElsesFilesStay(t *testing.T) {
+	privileged.Require(t)
 	photos, data := t.TempDir(), t.TempDir()
 	if err := os.WriteFile(filepath.Join(photos, "one.jpg"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)

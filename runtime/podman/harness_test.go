@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/runtime/runtimetest/guest"
 	"github.com/rundigitalplatform/rookery/test/image"
 )
@@ -67,17 +68,12 @@ type service struct {
 // requirePodman fails where Podman cannot be tried: a suite that skips itself
 // would go unnoticed.
 func requirePodman(t testing.TB) {
-	if os.Getenv("ROOKERY_SKIP_PODMAN") == "1" {
-		t.Skip("ROOKERY_SKIP_PODMAN=1")
-	}
+	privileged.Require(t)
 	_, oci := settings()
 	for _, program := range []string{"podman", oci, "conmon"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Fatalf("%v: install it, or set ROOKERY_SKIP_PODMAN=1", err)
+			t.Fatalf("%v: `sudo make deps-test` installs it", err)
 		}
-	}
-	if os.Getuid() != 0 {
-		t.Fatal("run as root, or set ROOKERY_SKIP_PODMAN=1")
 	}
 }
 

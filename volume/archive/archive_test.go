@@ -14,14 +14,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 
 // TestRoundTrip makes the same files again.
 func TestRoundTrip(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Fatal("needs root, to give files owners")
-	}
+	privileged.Require(t)
 	from, to := t.TempDir(), t.TempDir()
 	at := func(name string) string { return filepath.Join(from, name) }
 	for _, err := range []error{

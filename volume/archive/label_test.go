@@ -8,11 +8,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 
 // SELinux labels are neither written to an archive, nor taken from one that another program has made.
 func TestLabelsStayOnTheirMachine(t *testing.T) {
+	privileged.Require(t)
 	const label = "system_u:object_r:container_file_t:s0:c1,c2"
 	from, to := t.TempDir(), t.TempDir()
 	var ours, theirs bytes.Buffer

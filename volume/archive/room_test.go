@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -151,8 +153,9 @@ func TestEveryCutIsNoticed(t *testing.T) {
 
 // Files that shared their blocks fit a file system that could not hold them apart.
 func TestSharedBlocksAreSharedAgain(t *testing.T) {
-	if _, err := exec.LookPath("mkfs.btrfs"); err != nil || os.Getuid() != 0 {
-		t.Fatal("needs root and mkfs.btrfs")
+	privileged.Require(t)
+	if _, err := exec.LookPath("mkfs.btrfs"); err != nil {
+		t.Fatal("needs mkfs.btrfs")
 	}
 	from, top := t.TempDir(), t.TempDir()
 	sh(t, top, "truncate -s 120M disk; mkfs.btrfs -q disk; mkdir mnt; mount -o loop disk mnt")

@@ -9,14 +9,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 // seedTree makes a directory with a mode, and files by pairs of a name and a content.
 func seedTree(t *testing.T, mode fs.FileMode, files ...string) string {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Fatal("it takes root to give files away")
-	}
+	privileged.Require(t)
 	dir := t.TempDir()
 	err := os.Chmod(dir, mode)
 	for i := 0; i < len(files); i += 2 {

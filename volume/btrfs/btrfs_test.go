@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/volumetest"
 )
@@ -21,6 +22,7 @@ func TestMain(m *testing.M) {
 // small is a pool that btrfs can just work with: 47 MB can be written to it. The test runs beside
 // others from here on, because most of its time it waits for the disk.
 func small(t *testing.T) Config {
+	privileged.Require(t)
 	t.Parallel()
 	return Config{Dir: filepath.Join(t.TempDir(), "volumes"), Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Step: 128 << 20, Reserve: 1}
 }
@@ -28,6 +30,7 @@ func small(t *testing.T) Config {
 // open is a store that ends with the test.
 func open(t *testing.T, cfg Config) *Store {
 	t.Helper()
+	privileged.Require(t)
 	s, err := openStore(cfg, 24*time.Hour) // tests count by themselves
 	if err != nil {
 		t.Fatal(err)

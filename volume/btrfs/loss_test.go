@@ -14,11 +14,14 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 // disk is a small file system of its own for a test, with ext4.
 func disk(t *testing.T, size int64) string {
 	t.Helper()
+	privileged.Require(t)
 	image, dir := filepath.Join(t.TempDir(), "disk.img"), t.TempDir()
 	f, err := os.Create(image)
 	if err != nil {

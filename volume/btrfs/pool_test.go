@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -459,6 +460,7 @@ func TestSubvolumesOfPods(t *testing.T) {
 
 // mkfs.btrfs can fail by what happens to other mounts. Here it fails once, after it has written.
 func TestFormattingIsTriedAgain(t *testing.T) {
+	privileged.Require(t) // only its PATH has the program
 	program, err := exec.LookPath("mkfs.btrfs")
 	check(t, err)
 	dir := t.TempDir()

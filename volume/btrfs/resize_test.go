@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 func sh(t *testing.T, script string, args ...string) {
@@ -28,6 +30,7 @@ type resizeCut struct {
 
 // The disk below a pool and the pool commit at times of their own. So each of them is tried as the one that is ahead.
 func TestPowerCutsInAResize(t *testing.T) {
+	privileged.Require(t)
 	for _, ahead := range []string{"neither", "disk", "pool"} {
 		t.Run(ahead, func(t *testing.T) {
 			cfg, disks := small(t), t.TempDir()

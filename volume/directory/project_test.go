@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume/volumetest"
 )
 
@@ -92,6 +93,7 @@ func TestSizes(t *testing.T) {
 
 // On btrfs a volume is a subvolume, if somebody has turned quotas on.
 func TestSizesOnBtrfs(t *testing.T) {
+	privileged.Require(t)
 	image, top := filepath.Join(t.TempDir(), "disk"), t.TempDir()
 	if out, err := exec.Command("sh", "-c", "truncate -s 400M $0 && mkfs.btrfs -q $0 && mount -o loop $0 $1 && chmod 755 $1", image, top).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 	"github.com/rundigitalplatform/rookery/volume/volumetest"
@@ -202,6 +203,7 @@ func (r *rounds) cutBeforeSaving(m *machine) {
 // After a power cut at any step of a round, a peer has the heads that it acknowledged last, or all of the next ones.
 // Each snapshot is whole.
 func TestPowerCuts(t *testing.T) {
+	privileged.Require(t)
 	// The disks are files on a btrfs, which copies them as they are at one moment.
 	below, dir := filepath.Join(t.TempDir(), "below.img"), t.TempDir()
 	sh(t, `truncate -s 2G "$0"; mkfs.btrfs -q "$0"; mount -o loop,nobarrier "$0" "$1"; cd "$1"

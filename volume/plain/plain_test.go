@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
@@ -38,6 +39,7 @@ func open(t *testing.T, cfg Config) *Store {
 // onXFS is a directory on a file system where files share blocks.
 func onXFS(t *testing.T) string {
 	t.Helper()
+	privileged.Require(t)
 	if _, err := exec.LookPath("mkfs.xfs"); err != nil {
 		t.Skip("mkfs.xfs is missing")
 	}
@@ -81,6 +83,7 @@ func TestGroups(t *testing.T) {
 
 // Machines with btrfs and without have copies for each other.
 func TestBetweenKinds(t *testing.T) {
+	privileged.Require(t)
 	dir := t.TempDir()
 	other, err := btrfs.Open(btrfs.Config{Dir: dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Step: 128 << 20, Reserve: 1})
 	if err != nil {

@@ -8,14 +8,16 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 // Main runs a package's tests in a mount namespace of their own, and returns its exit code: what they mount
 // ends with them, however they end, and the kernel then detaches the loop devices. Nobody else's namespace can
-// get a copy meanwhile. It needs root.
+// get a copy meanwhile. It needs root, unless the tests that do are skipped.
 func Main(m *testing.M) int {
 	const inside = "ROOKERY_TEST_MOUNTS"
-	if os.Getenv(inside) != "" {
+	if os.Getenv(inside) != "" || privileged.Skipped() && os.Geteuid() != 0 {
 		return m.Run()
 	}
 	again := exec.Command("/proc/self/exe", os.Args[1:]...)

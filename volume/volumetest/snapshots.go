@@ -9,11 +9,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // RunSnapshots tests the snapshots of the stores that open returns; called again it opens the same one, as after a restart.
 func RunSnapshots(t *testing.T, open func(t *testing.T) volume.Snapshotter) {
+	privileged.Require(t) // for device files, and those of other users
 	s := open(t)
 	t.Run("taken", func(t2 *testing.T) { taken(t2, s, func() volume.Snapshotter { return open(t) }) })
 	t.Run("sent", func(t *testing.T) { sent(t, s) })

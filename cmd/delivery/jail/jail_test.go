@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 func TestMain(m *testing.M) {
@@ -66,6 +67,7 @@ func start(t *testing.T, job delivery.Job) (cmd *exec.Cmd, input io.Closer, stdo
 }
 
 func TestARunSeesOnlyItsOwnFiles(t *testing.T) {
+	privileged.Require(t)
 	dir := t.TempDir()
 	cmd, _, stdout, stderr := start(t, delivery.Job{Dir: dir})
 	var result delivery.Result
@@ -82,6 +84,7 @@ func TestARunSeesOnlyItsOwnFiles(t *testing.T) {
 
 // In a user namespace, as in LXC, the atime flags of the machine's mounts are locked.
 func TestARunStartsInAContainer(t *testing.T) {
+	privileged.Require(t)
 	cmd, _, _, stderr := start(t, delivery.Job{Dir: t.TempDir(), Name: "in a container"})
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("%v: %s", err, stderr)
@@ -89,6 +92,7 @@ func TestARunStartsInAContainer(t *testing.T) {
 }
 
 func TestARunEndsWithTheDaemon(t *testing.T) {
+	privileged.Require(t)
 	cmd, input, _, stderr := start(t, delivery.Job{Dir: t.TempDir(), Name: "wait"})
 	if err := input.Close(); err != nil {
 		t.Fatal(err)
@@ -99,6 +103,7 @@ func TestARunEndsWithTheDaemon(t *testing.T) {
 }
 
 func TestMemoryIsLimited(t *testing.T) {
+	privileged.Require(t)
 	cmd, _, _, stderr := start(t, delivery.Job{Dir: t.TempDir(), Name: "allocate"})
 	if err := cmd.Wait(); err == nil || !regexp.MustCompile(`fatal error: .*memory`).MatchString(stderr.String()) {
 		t.Errorf("%v: %.500s", err, stderr)

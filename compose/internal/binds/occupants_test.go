@@ -4,9 +4,12 @@ import (
 	"errors"
 	"os/exec"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 func TestWriters(t *testing.T) {
+	privileged.Require(t)
 	for script, want := range map[string]int{
 		`exec 7>"$0/db/log"`: 1, `mount --bind "$0/db" /mnt`: 1,
 		`exec 7<"$0/db"`: 0, `mount --bind -o ro "$0/db" /mnt`: 0, `exec 7>"$0/db.log"`: 0,

@@ -9,11 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/backup/schedule"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
 func TestBackupsStayOutsideWhatTheySave(t *testing.T) {
+	privileged.Require(t)
 	w, data, live, link := newWorld(t, schedule.Settings{}), t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "link")
 	w.sites["h2"].cfg.DataDir = data
 	if err := os.Symlink(data, link); err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/volume/fileops"
 )
 
@@ -329,6 +330,7 @@ func TestRestoresAndInterruptedPulls(t *testing.T) {
 }
 
 func TestAnOutdatedFileNeverReplacesWrites(t *testing.T) {
+	privileged.Require(t)
 	for _, first := range []func(Pair, context.Context, Base) (Base, error){Pair.Sync, Pair.Yield} {
 		inRig(t, func(r *rig) {
 			base := r.sync(Base{})

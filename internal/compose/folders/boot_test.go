@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
@@ -43,6 +44,7 @@ func TestBootSeals(t *testing.T) {
 
 // The keeper of directories is of a version that cannot seal.
 func TestAKeeperIsToldOfAWrittenFileUntilItsRelease(t *testing.T) {
+	privileged.Require(t)
 	w, told := newWorld(t, 0), make(chan string, 8)
 	w.must(os.MkdirAll(w.machine.RunDir(), 0o700))
 	t.Cleanup(func() { w.must(os.RemoveAll(w.machine.RunDir())) })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 // A folder whose data is out of reach is not taken apart, so that a later attempt can succeed.
@@ -27,6 +28,7 @@ func TestOfflineKeepsAFolderWithoutData(t *testing.T) {
 }
 
 func TestOfflineFiles(t *testing.T) {
+	privileged.Require(t)
 	w := newWorld(t, 0)
 	r, theirs := w.record, filepath.Join(w.volume, compose.ClaimedFile)
 	r.Path, r.File = w.home+"/app.conf", true

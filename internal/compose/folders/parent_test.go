@@ -7,11 +7,13 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // `mv project project.old; mkdir project` may come at any moment of a pass.
 func TestAFileStaysWithItsRenamedDirectory(t *testing.T) {
+	privileged.Require(t)
 	root, machine := t.TempDir(), folder.Machine(t.TempDir())
 	dir := func(n int) string { return filepath.Join(root, fmt.Sprint(n)) }
 	r := newRecord(machine, folder.Entry{Namespace: "ns", Claim: "conf", Path: dir(0) + "/app.conf", File: true})

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
@@ -29,6 +30,7 @@ type world struct {
 var errFault = errors.New("a fault")
 
 func newWorld(t *testing.T, seed uint64) *world {
+	privileged.Require(t)
 	top, err := os.MkdirTemp("/dev/shm", "folders") // where a sync takes no time
 	w := &world{T: t, random: rand.New(rand.NewPCG(seed, 0)), home: top + "/home", volume: top + "/volume", machine: folder.Machine(top)}
 	w.must(err)

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume/volumetest"
 )
 
@@ -58,6 +59,7 @@ func shell(t *testing.T, dir string, wrapper ...string) func(line string) {
 
 // bound has the subvolume pool/v on the folder data, whose FUSE mount has no server. Mounts are shared, as under systemd.
 func bound(t *testing.T) (dir string, _ *Anchor, _ *Revoker) {
+	privileged.Require(t)
 	dir = t.TempDir()
 	must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, ""))
 	t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 // useHelper puts a script in the place of mount.nfs.
@@ -45,6 +47,7 @@ func TestHelperFails(t *testing.T) {
 
 // The share refuses chmod, as one with restricted ACLs does.
 func TestShareWithoutChmod(t *testing.T) {
+	privileged.Require(t)
 	if _, err := exec.LookPath("bindfs"); err != nil {
 		t.Fatal("it needs bindfs: run `make deps-test`")
 	}
@@ -64,6 +67,7 @@ func TestShareWithoutChmod(t *testing.T) {
 // Claims come and go, and each writes a file. No file is ever lost but one of a directory that a claim with
 // onDelete: delete has made, and no claim loses sight of its own.
 func TestWalkOfClaims(t *testing.T) {
+	privileged.Require(t)
 	useHelper(t, `exec mount --bind "${1#*:}" "$2"`)
 	for seed := range uint64(4) {
 		random, export, m := rand.New(rand.NewPCG(seed, 0)), t.TempDir(), new(Mounter)

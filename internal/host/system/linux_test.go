@@ -2,25 +2,24 @@ package system
 
 import (
 	"context"
-	"errors"
-	"os"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 // The clock is set by a nanosecond.
 func TestClockSet(t *testing.T) {
+	privileged.Require(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	told, ended := make(chan struct{}, 100), make(chan error, 1)
 	go func() { ended <- Linux{}.WatchClock(ctx, func() { told <- struct{}{} }) }()
 	late := time.After(time.Minute)
 	for n := 0; n < 2; {
-		if _, err := unix.ClockAdjtime(unix.CLOCK_REALTIME, &unix.Timex{Modes: unix.ADJ_SETOFFSET | unix.ADJ_NANO, Time: unix.Timeval{Usec: 1}}); errors.Is(err, unix.EPERM) && os.Getenv("ROOKERY_SKIP_ROOT") == "1" {
-			t.Skip("setting the clock needs root")
-		} else if err != nil {
-			t.Fatalf("set the clock: %v; run as root, or set ROOKERY_SKIP_ROOT=1 to go without", err)
+		if _, err := unix.ClockAdjtime(unix.CLOCK_REALTIME, &unix.Timex{Modes: unix.ADJ_SETOFFSET | unix.ADJ_NANO, Time: unix.Timeval{Usec: 1}}); err != nil {
+			t.Fatalf("set the clock: %v", err)
 		}
 		select {
 		case <-told:

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
 	"github.com/rundigitalplatform/rookery/volume/volumetest"
 )
@@ -15,6 +16,7 @@ import (
 func TestMain(m *testing.M) { os.Exit(volumetest.Main(m)) }
 
 func TestAnUploadHasToFitItsPool(t *testing.T) {
+	privileged.Require(t)
 	dir := t.TempDir()
 	store, err := btrfs.Open(btrfs.Config{Dir: dir, Log: slog.New(slog.DiscardHandler), Step: 128 << 20, Reserve: 1})
 	if err != nil {

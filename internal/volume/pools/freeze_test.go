@@ -14,6 +14,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/host/freezeorder"
 	"github.com/rundigitalplatform/rookery/test/poll"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
@@ -21,6 +22,7 @@ import (
 
 // A guest agent freezes the newest mount first. That has to be the pool, whatever is mounted of the disk below it.
 func TestPoolIsFrozenBeforeItsDisk(t *testing.T) {
+	privileged.Require(t)
 	dir, log := t.TempDir(), slog.New(slog.NewTextHandler(t.Output(), nil))
 	script := `truncate -s 200M "$0"; mkfs.ext4 -q -b 4096 -J size=4 "$0"; mount -o loop,nobarrier --make-shared "$0" "$1"`
 	if out, err := exec.Command("sh", "-ec", script, filepath.Join(t.TempDir(), "disk"), dir).CombinedOutput(); err != nil {

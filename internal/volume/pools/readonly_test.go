@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/test/poll"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
@@ -45,6 +46,7 @@ func startOnBtrfs(t *testing.T, dir, pool string) (s *Set, stop func()) {
 
 // The disk fills up below a sparse image while no daemon runs. The next one restarts during the recovery.
 func TestAReadOnlyPoolRecovers(t *testing.T) {
+	privileged.Require(t)
 	for _, pool := range []string{volume.DefaultPool, "big"} {
 		t.Run(pool, func(t *testing.T) {
 			t.Parallel()

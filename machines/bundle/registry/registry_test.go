@@ -38,6 +38,7 @@ func push(t *testing.T, to *registry.Registry, arch string) (digest string) {
 }
 
 func TestFetch(t *testing.T) {
+	t.Setenv("XDG_RUNTIME_DIR", t.TempDir()) // else logins are looked for in /run/containers, which may be root's
 	served := &registry.Registry{}
 	server := httptest.NewServer(served)
 	defer server.Close()

@@ -18,20 +18,15 @@ import (
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/knftables"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/network/nft"
 )
 
 // Namespace moves the test into a new network namespace until it ends. The test must not
-// start goroutines that rely on it. Without root the test is skipped if
-// ROOKERY_SKIP_ROOT=1, and fails otherwise.
+// start goroutines that rely on it. It needs root.
 func Namespace(t testing.TB) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		if os.Getenv("ROOKERY_SKIP_ROOT") == "1" {
-			t.Skip("needs root")
-		}
-		t.Fatal("needs root: run as root, or set ROOKERY_SKIP_ROOT=1 to go without")
-	}
+	privileged.Require(t)
 	runtime.LockOSThread()
 	home, err := os.Open(fmt.Sprintf("/proc/self/task/%d/ns/net", unix.Gettid()))
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
@@ -66,9 +67,10 @@ func (p *peer) goOn(t *testing.T, farewell byte, dir string) {
 }
 
 func mounted(t *testing.T, p *peer) string {
+	privileged.Require(t)
 	device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
-	if err != nil || os.Geteuid() != 0 {
-		t.Fatalf("this needs root and /dev/fuse: %v", err)
+	if err != nil {
+		t.Fatalf("this needs /dev/fuse: %v", err)
 	}
 	device.Close()
 	umask, dir := syscall.Umask(0), t.TempDir()
@@ -103,6 +105,7 @@ cd ..; rm -r t shared; test -z "$(ls -A $V)"`)
 }
 
 func TestFullDisk(t *testing.T) {
+	privileged.Require(t)
 	p := &peer{dir: t.TempDir()}
 	if err := syscall.Mount("tmpfs", p.dir, "tmpfs", 0, "size=64k"); err != nil {
 		t.Fatalf("this needs a tmpfs: %v", err)

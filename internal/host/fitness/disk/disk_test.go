@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 func TestProbeOnExt4(t *testing.T) {
+	privileged.Require(t)
 	dir := t.TempDir()
 	sh := func(script string) {
 		t.Helper()
