@@ -33,6 +33,9 @@ func (e *fullError) Is(target error) bool { return target == ErrDiskFull }
 // room is nil while there is space for more under the log.
 func (r *Replicated) room() error { return full(r.cfg.Name, r.cfg.Dir, r.cfg.Free(r.cfg.Dir)) }
 
+// Refuses tells whether this peer leads, and turns transactions away for lack of room.
+func (r *Replicated) Refuses() bool { return r.Leader() == r.cfg.Name && r.room() != nil }
+
 // A sole voter takes transactions of up to smallTxn bytes from the reserve, until lastReserve is left.
 const smallTxn, lastReserve = 32 << 10, reserve / 4
 

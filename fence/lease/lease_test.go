@@ -167,3 +167,16 @@ func TestWithoutALease(t *testing.T) {
 		t.Errorf("a lease was asked for against the volumes' word: %v", err)
 	}
 }
+
+func TestNoPodIsPausedWhileAPeerCouldNotResumeIt(t *testing.T) {
+	for annotation, want := range map[string]int{"true": 1, "": 0} {
+		_, broker, _ := pair(t, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h2", Annotations: map[string]string{fence.Annotation: annotation}}})
+		sandbox := &runtime.Sandbox{Running: true}
+		h := holder(t, running{known: true, sandboxes: []*runtime.Sandbox{sandbox}}, 3)
+		h.cfg.Unfenced = broker.Unfenced
+		h.cfg.EachOnce = func(each func(*v1.Pod, *runtime.Sandbox, bool)) bool { each(&v1.Pod{}, sandbox, false); return true }
+		if all, pausable, _, _ := h.running(); len(all) != 1 || len(pausable) != want {
+			t.Errorf("with the annotation %q, %d of %d pods would be paused", annotation, len(pausable), len(all))
+		}
+	}
+}

@@ -52,7 +52,7 @@ spec:
 
 // Whatever [trouble] does, and whether it is over before the pods are replaced, just then, or long after: no pod of a StatefulSet
 // and no replicated volume is on two machines at a time, what clients of all peers are told fits one order of all operations, a
-// rolling update ends, and so do all peers with one state. controller.TestNeverTwoHolders and raftstore.TestOneOrderOfAll have
+// rolling update ends, and so do all peers with one state. test/sim.TestNeverTwoHolders and raftstore.TestOneOrderOfAll have
 // many more of these, on pretended machines. ROOKERY_SEED and ROOKERY_RUNS choose some; a seed that has failed stays among those
 // of the full test.
 func TestNeverTwoHolders(t *testing.T) {

@@ -14,6 +14,8 @@ import (
 const (
 	// WebImage has no data, and runs until it is stopped.
 	WebImage = "localhost/web:1"
+	// SingleImage has no data, and fails the run if a pod of the same name runs on another machine.
+	SingleImage = "localhost/single:1"
 	// WriterImage acknowledges one write a second. Its variable CLAIMS names its claims, each of which is mounted at
 	// /NAME and gets each write.
 	WriterImage = "localhost/writer:1"
@@ -23,11 +25,19 @@ const (
 const writeEvery = time.Second
 
 func (r *records) programs() map[string]machine.Program {
-	return map[string]machine.Program{WebImage: r.web, WriterImage: r.writer}
+	return map[string]machine.Program{WebImage: r.web, SingleImage: r.single, WriterImage: r.writer}
 }
 
 func (r *records) web(c *machine.Container) int {
 	for c.Sleep(time.Hour) {
+	}
+	return 0
+}
+
+func (r *records) single(c *machine.Container) int {
+	defer r.release(c)
+	for ok := true; ok; ok = c.Sleep(writeEvery) {
+		r.hold(c, "pod "+c.Pod)
 	}
 	return 0
 }

@@ -117,6 +117,12 @@ func (p *Peer) KillGuard() {
 	p.machine.KillGuard()
 }
 
+// StallGuard is `kill -STOP` of the fencing guard.
+func (p *Peer) StallGuard() {
+	p.site.Tell("%s: the guard stands still", p.Name)
+	p.machine.SetGuardStalled(true)
+}
+
 // Drift has the machine's uptime go at so many seconds a second, until it boots. No repair ends that.
 func (p *Peer) Drift(rate float64) {
 	p.suffer(drifting, "its clock goes %.2f s a second", rate)
@@ -230,6 +236,7 @@ func (p *Peer) Repair() {
 	p.port.SetPlugged(true)
 	p.port.SetDelay(0)
 	p.machine.SetStartDelay(0)
+	p.machine.SetGuardStalled(false)
 	p.machine.SetFull(false)
 	p.machine.SetPoolBroken(false)
 	p.machine.SetEngineAvailable(true)

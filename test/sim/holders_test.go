@@ -10,10 +10,10 @@ import (
 // docs/design/fencing.md.
 const slowest = 0.9 / 1.1
 
-// No claim has two holders, whatever stands still, dies, is cut off or goes by a bad clock, with a few seconds between
+// No claim and no pod of a StatefulSet has two holders, whatever stands still, dies, is cut off or goes by a bad clock, with a few seconds between
 // the faults. The records check that.
 func TestNeverTwoHolders(t *testing.T) {
-	forSeeds(t, 3, 300, func(t *testing.T, seed uint64) {
+	forSeeds(t, 6, 500, func(t *testing.T, seed uint64) {
 		Run(t, 3, func(s *Site) {
 			s.Tell("this is `make sim RUN=TestNeverTwoHolders SEEDS=%d`", seed)
 			w := NewWalk(seed)
@@ -22,6 +22,7 @@ func TestNeverTwoHolders(t *testing.T) {
 				p.Drift(pick(w, []float64{slowest, slowest, 1, 1 / slowest}))
 			}
 			s.Must(s.Peers[0].Apply("notes and db", Service(notes, 0)+"\n---\n"+Database(db, 0)))
+			s.Peers[0].deploy(workload{kind: "StatefulSet", name: "queue", spec: "replicas: 3", image: SingleImage})
 			for range 4 {
 				s.AwaitWrite(notes, recovery)
 				s.AwaitWrite(dbClaim, recovery)
@@ -46,7 +47,7 @@ func (w *Walk) strike(p *Peer) {
 		func() { other.CutWay(p) }, func() { p.Slow(w.between(10*time.Millisecond, 300*time.Millisecond)) },
 	}
 	if p.Serves() {
-		faults = append(faults, p.KillGuard)
+		faults = append(faults, p.KillGuard, p.StallGuard)
 	}
 	if !p.machine.Unguarded() {
 		faults = append(faults, p.Stall, p.Stall, p.Crash, p.Stop)
@@ -76,6 +77,28 @@ func TestTheFenceHoldsWithASlowClock(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A leader that stands still or dies in the middle of a failover leaves it to the next one.
+func TestAFailoverOutlivesItsLeader(t *testing.T) {
+	forSeeds(t, 2, 100, func(t *testing.T, seed uint64) {
+		Run(t, 5, func(s *Site) {
+			w, leader := NewWalk(seed), s.Leader()
+			lost := s.Others(leader)[0]
+			lost.Drift(slowest)
+			withNotes(s, lost)
+			lost.Stall()
+			s.Await(30*time.Second, "its pod to stop", func() error { return is(lost.Containers(notes)[0].Frozen(), true) })
+			time.Sleep(time.Duration(w.rand.Int64N(int64(1500 * time.Millisecond))))
+			pick(w, []func(){leader.Stall, leader.Crash})()
+			time.Sleep(w.between(time.Second, 20*time.Second))
+			leader.Repair()
+			s.AwaitWrite(notes, time.Minute)
+			lost.Repair()
+			time.Sleep(time.Minute)
+			s.AwaitWrite(notes, time.Minute)
+		})
+	})
 }
 
 // A peer that is removed while it is cut off does not know that, so its pods are replaced only after its lease.

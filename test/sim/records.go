@@ -20,7 +20,7 @@ type records struct {
 	mu        sync.Mutex
 	last      int                           // the number of a write
 	journals  map[string]*journal           // by CLAIM/FILE
-	holders   map[*machine.Container]string // the first claim of each that runs
+	holders   map[*machine.Container]string // what each that runs must have alone
 	accepted  map[string]time.Time
 	discarded time.Time // when the user last deleted kept data
 }
@@ -53,16 +53,16 @@ func newRecords(s *Site) *records {
 	}
 }
 
-// hold notes that a container runs with a claim, and fails if one on another machine does too.
-func (r *records) hold(c *machine.Container, claim string) {
+// hold notes that a container has a claim or a name, and fails if one that runs on another machine has it too.
+func (r *records) hold(c *machine.Container, what string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for other, held := range r.holders {
-		if held == claim && other.Machine != c.Machine && !other.Ended() && !other.Frozen() {
-			r.site.Fatalf("%s has two holders: %s on %s, and %s on %s", claim, other.Pod, other.Machine, c.Pod, c.Machine)
+		if held == what && other.Machine != c.Machine && !other.Ended() && !other.Frozen() {
+			r.site.Fatalf("%s has two holders: %s on %s, and %s on %s", what, other.Pod, other.Machine, c.Pod, c.Machine)
 		}
 	}
-	r.holders[c] = claim
+	r.holders[c] = what
 }
 
 func (r *records) release(c *machine.Container) {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -18,6 +20,7 @@ import (
 // workload is the manifest of an application without data. The strings are further fields, in YAML's flow style.
 type workload struct {
 	kind, name           string
+	image                string // "": WebImage
 	version              int
 	spec, pod, container string
 }
@@ -28,7 +31,7 @@ func (p *Peer) deploy(w workload) {
 	p.site.Must(p.Apply(fmt.Sprintf("%s %s, version %d", w.kind, w.name, w.version), fmt.Sprintf(
 		`{apiVersion: apps/v1, kind: %s, metadata: {name: %s}, spec: {selector: {matchLabels: {app: %[2]s}}, template: {
 		metadata: {labels: {app: %[2]s, version: "%d"}}, spec: {containers: [{name: main, image: %q, %s}], %s}}, %s}}`,
-		w.kind, w.name, w.version, WebImage, w.container, w.pod, w.spec)))
+		w.kind, w.name, w.version, cmp.Or(w.image, WebImage), w.container, w.pod, w.spec)))
 }
 
 func (p *Peer) label(node *Peer, labels string) {
@@ -52,6 +55,22 @@ func (p *Peer) awaitPods(app, want string, within time.Duration) {
 		slices.Sort(got)
 		return is(strings.Join(got, " "), want)
 	})
+}
+
+// endpointsOn counts the ready endpoints that Services have on a peer.
+func (p *Peer) endpointsOn(node *Peer) (ready int) {
+	all, err := ask(p, func(ctx context.Context, c *Client) (*discoveryv1.EndpointSliceList, error) {
+		return c.Kube.DiscoveryV1().EndpointSlices(namespace).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	})
+	p.site.Must(err)
+	for _, slice := range all.Items {
+		for _, e := range slice.Endpoints {
+			if e.TargetRef != nil && *e.NodeName == node.Name && *e.Conditions.Ready {
+				ready++
+			}
+		}
+	}
+	return ready
 }
 
 // The updates begin while the old pods are still waited for, so they have to go on by themselves when those are given up.
@@ -127,8 +146,9 @@ webhooks:
   matchConditions: [{name: others, expression: "!(`+newPod+`)"}]
   rules: `+everything))
 		time.Sleep(10 * time.Second)
-		s.Must(is(len(dead.Containers(web)) > 0, true))
+		s.Must(is(user.endpointsOn(dead) > 0, true))
 		dead.CutPower()
+		s.Await(30*time.Second, "its endpoints to go", func() error { return is(user.endpointsOn(dead), 0) })
 		s.Await(time.Minute, "six pods on the others", func() error { return is(len(user.Containers(web))+len(third.Containers(web)), 6) })
 	})
 }
@@ -141,15 +161,22 @@ func TestAnUnfitOrUnreachablePeerKeepsOnlyWhatCannotMove(t *testing.T) {
 			user.deploy(workload{kind: "Deployment", name: name, version: 1, pod: "nodeSelector: {" + name + ": here}"})
 			user.awaitPods(name, "h2:1", time.Minute)
 		}
+		s.Must(user.Apply("a Service", "{apiVersion: v1, kind: Service, metadata: {name: tied}, spec: {selector: {app: tied}, ports: [{port: 80}]}}"))
 		user.label(other, "free: here")
 		ill.BreakEngine()
 		user.awaitPods("free", "h3:1", 6*time.Minute) // the peer is patient while its containers run
 		time.Sleep(2 * time.Minute)
 		user.awaitPods("tied", "h2:1", 0)
+		s.Must(is(user.endpointsOn(ill), 1))
+		free, err := user.Pods("free")
+		s.Must(err)
+		evicted := free[slices.IndexFunc(free, func(pod v1.Pod) bool { return pod.Spec.NodeName == ill.Name })]
+		s.Must(is(slices.ContainsFunc(evicted.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == v1.DisruptionTarget }), true))
 
 		ill.Unplug()
 		time.Sleep(time.Minute)
 		user.awaitPods("tied", "h2:1?", 0)
+		s.Must(is(user.endpointsOn(ill), 0))
 		user.label(other, "free: here, tied: here")
 		user.awaitPods("tied", "h3:1", 30*time.Second)
 	})

@@ -13,13 +13,13 @@ import (
 )
 
 // toleratedIfStranded has a probe's finding count as tolerated only while the peer has a pod that would be killed for
-// it, and could start nowhere else. That is so for all pods of a peer that still leads: it has found nobody to hand over
-// to, and refuses the writes of a failover.
+// it, and could start nowhere else. That is so for all pods of a leader that has found nobody to hand over to, and has
+// no room for the writes of a failover.
 func (p Peer) toleratedIfStranded(probe fitness.Probe) fitness.Probe {
 	check := probe.Check
 	probe.Check = func() fitness.Finding {
 		f, m := check(), p.Serving()
-		f.Tolerated = f.Tolerated && m != nil && (p.Store.Leader() == p.Self || stranded(m.Site(), p.Self, m.Fenced))
+		f.Tolerated = f.Tolerated && m != nil && (p.Store.Refuses() || stranded(m.Site(), p.Self, m.Fenced))
 		return f
 	}
 	return probe

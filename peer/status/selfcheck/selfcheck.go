@@ -111,6 +111,9 @@ func New(cfg Config) *Checker {
 	if cfg.DataDirAtRest == nil {
 		cfg.DataDirAtRest = check.DataDirAtRest
 	}
+	if cfg.Prober == (*network.Prober)(nil) {
+		cfg.Prober = nil
+	}
 	return &Checker{cfg: cfg}
 }
 

@@ -19,6 +19,7 @@ type freezer struct {
 	log    *slog.Logger
 	ctx    context.Context // of the boot
 	halt   context.CancelFunc
+	gate   gate // of the guard
 
 	mu       sync.Mutex
 	order    *fence.Order // nil: none
@@ -55,41 +56,6 @@ func (f *freezer) Tell(o fence.Order) error {
 		go f.guard(ctx)
 	}
 	return nil
-}
-
-func (f *freezer) guard(ctx context.Context) {
-	for ctx.Err() == nil {
-		_ = fence.Watch(ctx, f, f.log) // it fails only if this freezer does
-		f.mu.Lock()
-		if f.order == nil && ctx.Err() == nil {
-			f.killGuard()
-		}
-		f.mu.Unlock()
-	}
-}
-
-// killGuard is called with mu.
-func (f *freezer) killGuard() {
-	if f.endGuard != nil {
-		f.endGuard()
-		f.endGuard = nil
-	}
-}
-
-// KillGuard ends the guard, if one runs. The daemon's next order starts another.
-func (m *Machine) KillGuard() {
-	f := m.kernel.Load().freezer
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.killGuard()
-}
-
-// Unguarded tells whether there is an order and no guard, so that only the daemon would carry it out.
-func (m *Machine) Unguarded() bool {
-	f := m.kernel.Load().freezer
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.order != nil && f.endGuard == nil
 }
 
 func (f *freezer) Dismiss() error {
@@ -143,7 +109,7 @@ type freezerOf struct {
 }
 
 func (f freezerOf) Uptime() time.Duration {
-	f.process.awaitTurn()
+	f.process.gate.pass()
 	return f.freezer.Uptime()
 }
 

@@ -83,7 +83,7 @@ type Process struct {
 	peer.Machine
 	stack  *lan.Stack
 	ended  atomic.Bool
-	stall  atomic.Pointer[chan struct{}] // is closed when the process goes on; nil: it runs
+	gate   gate
 	system *systemOf
 }
 
@@ -109,22 +109,14 @@ func (p *Process) End() {
 // Stall is SIGSTOP, as far as goroutines allow. Their timers go on, but they hear and say nothing, and get no further
 // than their next call to the machine.
 func (p *Process) Stall() {
-	p.stall.CompareAndSwap(nil, new(make(chan struct{})))
+	p.gate.shut()
 	p.stack.SetStalled(true)
 }
 
 // Continue is SIGCONT.
 func (p *Process) Continue() {
 	p.stack.SetStalled(false)
-	if stall := p.stall.Swap(nil); stall != nil {
-		close(*stall)
-	}
-}
-
-func (p *Process) awaitTurn() {
-	if stall := p.stall.Load(); stall != nil {
-		<-*stall
-	}
+	p.gate.open()
 }
 
 // errEnded is what the goroutines of a dead daemon get.
@@ -132,7 +124,7 @@ var errEnded = errors.New("the process has ended")
 
 // do changes the machine, unless the process has ended.
 func (p *Process) do(change func() error) error {
-	p.awaitTurn()
+	p.gate.pass()
 	if p.ended.Load() {
 		return errEnded
 	}
@@ -141,7 +133,7 @@ func (p *Process) do(change func() error) error {
 
 // call is [Process.do] with a result.
 func call[T any](p *Process, change func() (T, error)) (result T, err error) {
-	p.awaitTurn()
+	p.gate.pass()
 	if p.ended.Load() {
 		return result, errEnded
 	}
