@@ -83,6 +83,9 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 			Do: "repair " + name + "; or turn it off, and then " + promote}
 	case primary.Yielding:
 		what, do = "its peer "+name+" cannot do its work", "repair "+name+"; or "+promote
+	case !primary.Alive && len(r.Copies) > 0 && !slices.ContainsFunc(r.Copies, func(peer string) bool { return p.Peers[peer].Alive }):
+		what, do = "its peer "+name+" is away", "bring "+name+" back first, and nothing is lost. If it is gone for good, bring "+
+			strings.Join(r.Copies, " or ")+" back, whose copy may lack the last writes"
 	case !primary.Alive:
 		what, do = "its peer "+name+" is away", "bring "+name+" back, and nothing is lost; or "+promote
 	case h.Broken != "" && h.Lost && left > 0 && !r.Frozen && !g.any((*Record).manual) && len(r.InSync) > 0:
