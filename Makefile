@@ -162,9 +162,9 @@ deps-test deps-soak: deps-%:
 deps-go:
 	@command -v go >/dev/null || { echo "there is no Go on PATH: run \`sudo make deps\`" >&2; exit 1; }
 
-# What `go` and gopls need outside of make: eval "$(make -s env)"
+# What `go` and gopls need outside of make: eval "$(make -s env)". Before a test, vet would look through all of Kubernetes.
 env:
-	@echo "export CGO_ENABLED=0 GOFLAGS='$$GOFLAGS'"
+	@echo "export CGO_ENABLED=0 GOFLAGS='$$GOFLAGS -vet=off'"
 
 # All tests that need no root, as any user. Go's cache answers for the packages that a change does not reach.
 quick: deps-go bin/gotestsum bin/pebble
@@ -185,6 +185,7 @@ in-process: deps-go bin/gotestsum
 # Whole peers in virtual time (docs/design/simulation.md). SEEDS=7 or SEEDS=100-200 chooses the walks, and STORY=1 prints each.
 sim: deps-go bin/gotestsum
 	FORMAT=$(if $(STORY),standard-verbose,testname) test/run.sh sim ./test/sim -- $(SHORT) -count=1 $(TIMEOUT) $(RUN:%=-run='%')
+	@[ $(MAKELEVEL) != 0 ] || grep -q '"Action":"run"' "$${RESULTS:-bin/tests}/sim.json" || { echo 'no test of test/sim matches RUN' >&2; exit 1; }
 
 # That takes too long for each run of the tests, and compiles Kubernetes once more.
 sim-race: deps-go bin/gotestsum
@@ -411,8 +412,9 @@ check-go: deps-go
 	else exit $$rc; fi
 
 # How many of the Compose files below CORPUS are taken (docs/design/budgets.md). Docker Compose says which are valid.
-corpus: deps-go bin/docker-compose
+corpus: deps-go
 	@[ -d '$(CORPUS)' ] || { echo 'name a directory of Compose projects: make corpus CORPUS=DIR' >&2; exit 1; }
+	$(MAKE) bin/docker-compose
 	PATH='$(CURDIR)/bin':$$PATH ROOKERY_COMPOSE_CORPUS='$(abspath $(CORPUS))' \
 	  go test -vet=off -count=1 -timeout 0 -v -run TestCorpus ./compose/translate/conformance
 

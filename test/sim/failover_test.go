@@ -152,6 +152,21 @@ func TestAnOutdatedCopyWaitsForAWord(t *testing.T) {
 	})
 }
 
+// While the peers of a volume and of its copy are both off, `status` advises nothing that would be refused.
+func TestTheCopyIsOffToo(t *testing.T) {
+	Run(t, 5, func(s *Site) {
+		primary := s.Peers[0]
+		withNotes(s, primary)
+		second := primary.CopyOf(notes)
+		s.CutPower(primary, second)
+		time.Sleep(2 * time.Minute)
+		s.Serving()[0].CheckStatus()
+		s.Must(is(s.Serving()[0].FollowAdvice(), false))
+		second.Start()
+		s.AwaitWrite(notes, time.Minute)
+	})
+}
+
 // The cluster rebalances by itself when a machine is back.
 func TestAMachineGetsItsShareAgain(t *testing.T) {
 	Run(t, 3, func(s *Site) {

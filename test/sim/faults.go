@@ -143,9 +143,14 @@ func (p *Peer) ShutDown() {
 }
 
 // CutPower pulls the machine's plug.
-func (p *Peer) CutPower() {
-	p.suffer(powerless, "the power is cut")
-	p.site.kill([]*Peer{p}, true)
+func (p *Peer) CutPower() { p.site.CutPower(p) }
+
+// CutPower pulls the plugs of some machines at one moment.
+func (s *Site) CutPower(peers ...*Peer) {
+	for _, p := range peers {
+		p.suffer(powerless, "the power is cut")
+	}
+	s.kill(peers, true)
 }
 
 // Blackout cuts the power of all machines at one moment.

@@ -29,7 +29,7 @@ const (
 	version, kubernetesVersion = "0.0.0-sim", "v1.37.0+rookery"
 )
 
-// Peer is a machine with its daemon.
+// Peer is a machine with its daemon. A fault strikes the receiver, and a verb is typed at its shell.
 type Peer struct {
 	Name string
 

@@ -15,7 +15,8 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
-// AwaitHealthy returns when all peers serve, agree on their state, and find nothing wrong.
+// AwaitHealthy returns when all peers serve, agree on their state, and find nothing wrong. Writes that a failover has
+// lost are a problem until the user decides on them, as [Peer.FollowAdvice] does.
 func (s *Site) AwaitHealthy() {
 	s.Await(10*time.Minute, "a site in which nothing is wrong", func() error {
 		digests := map[int64]string{}

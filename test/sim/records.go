@@ -113,7 +113,7 @@ func (r *records) compare(j *journal, by writer, content string) {
 		r.site.Fatalf("%s has two writers, or went back to a branch that it had left: %s on %s finds %.12q, which was lost before",
 			j.claim, by.name, by.machine, content)
 	}
-	if kept > 0 && j.live[len(j.live)-1].machine != by.machine && j.claim == j.group {
+	if (len(j.live) == 0 || j.live[len(j.live)-1].machine != by.machine) && j.claim == j.group {
 		r.site.Tell("%s writes to %s on %s now", by.name, j.claim, by.machine)
 	}
 	if kept == len(j.live) {
@@ -196,7 +196,13 @@ func (s *Site) AwaitWrite(claim string, within time.Duration) (on *Peer) {
 	s.Await(within, "a write to "+claim, func() error {
 		var at time.Time
 		if on, at = s.Writer(claim); !at.After(began) {
-			return lateError(func() string { return "there was none\n" + s.describe() })
+			return lateError(func() string {
+				var written []string
+				for _, j := range s.records.copies() {
+					written = append(written, j.claim)
+				}
+				return fmt.Sprintf("there was none; the claims that were ever written to are %q\n%s", slices.Compact(written), s.describe())
+			})
 		}
 		return nil
 	})

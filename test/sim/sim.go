@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"runtime/debug"
 	"syscall"
 	"testing"
 
@@ -29,8 +31,15 @@ func Run(t *testing.T, peers int, scenario func(*Site)) {
 		}
 		bubble.Enter(t, func(*testing.T) {
 			s := newSite(dir, peers)
+			defer func() { // also after t.Fatal
+				if r := recover(); r != nil {
+					s.Fatalf("the scenario has panicked: %v\n%s", r, debug.Stack())
+				} else if t.Failed() {
+					s.Fatalf("the test has reported an error, which stands above")
+				}
+				s.exit(0)
+			}()
 			scenario(s)
-			s.exit(0)
 		})
 		return
 	}
@@ -67,7 +76,9 @@ func runAgain(t *testing.T, dir string) ([]byte, error) {
 	go func() { served <- syncedIn(dir).Serve(parent) }()
 	cmd := bubble.Command(t)
 	cmd.Env, cmd.ExtraFiles = append(cmd.Env, dirVariable+"="+dir), []*os.File{child}
+	cmd.Args = append(cmd.Args, "-test.v") // else what a scenario says through t would stay in a buffer
 	story, err := cmd.CombinedOutput()
+	story = regexp.MustCompile(`(?m)^=== .*\n`).ReplaceAll(story, nil)
 	return story, errors.Join(err, child.Close(), <-served)
 }
 

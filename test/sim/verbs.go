@@ -26,7 +26,7 @@ func (p *Peer) verb(what string, command func(context.Context, *Client) error) e
 	p.site.Tell("%s$ %s", p.Name, what)
 	err := p.Do(command)
 	if err != nil {
-		p.site.Tell("    refused: %.200v", err)
+		p.site.Tell("    refused: %v", err)
 	}
 	return err
 }
@@ -107,6 +107,17 @@ func (p *Peer) Discard(id string) error {
 // Status is `rookery status`.
 func (p *Peer) Status() (admin.Status, error) {
 	return ask(p, func(ctx context.Context, c *Client) (admin.Status, error) { return c.Admin.Status(ctx) })
+}
+
+// CopyOf returns the peer that has the first copy of a claim's volume.
+func (p *Peer) CopyOf(claim string) *Peer {
+	all, err := ask(p, func(ctx context.Context, c *Client) ([]admin.Volume, error) { return c.Admin.Volumes(ctx) })
+	p.site.Must(err)
+	i := slices.IndexFunc(all, func(v admin.Volume) bool { return v.Claim == namespace+"/"+claim && len(v.Copies) > 0 })
+	if i < 0 {
+		p.site.Fatalf("there is no copy of a claim %q", claim)
+	}
+	return p.site.Peer(all[i].Copies[0].Peer)
 }
 
 // Pods are those of an application, as the peer knows them; for "", of all.
