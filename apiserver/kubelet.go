@@ -3,6 +3,7 @@ package apiserver
 import (
 	"context"
 	"fmt"
+	"net/http"
 
 	discoveryv1 "k8s.io/api/discovery/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -11,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 	kubelet "k8s.io/kubernetes/pkg/kubelet/client"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 )
 
 // agents finds the way to a node's agent by [Config].Kubelet instead of by the
@@ -53,4 +56,26 @@ func (s endpointSlices) GetEndpointSlices(namespace, service string) ([]*discove
 		out[i] = &list.Items[i]
 	}
 	return out, nil
+}
+
+// askAgent sends a request without a body to the agent of a node. A refusal is an error with the agent's code and words.
+func (s *Server) askAgent(ctx context.Context, node, method, path string) error {
+	if s.cfg.Kubelet == nil {
+		return apierrors.NewServiceUnavailable("this server reaches no node")
+	}
+	base, transport, err := s.cfg.Kubelet(ctx, node)
+	var answer *http.Response
+	if err == nil {
+		answer, err = peerhttp.At(base.String(), &http.Client{Transport: transport}).Open(ctx, method, AgentPath+path, nil)
+	}
+	switch code := peerhttp.Status(err); {
+	case err == nil:
+		return answer.Body.Close()
+	case code == 0:
+		return apierrors.NewServiceUnavailable(fmt.Sprintf("its peer %s does not answer (%v): see `rookery status`", node, err))
+	default:
+		return &apierrors.StatusError{ErrStatus: metav1.Status{
+			Status: metav1.StatusFailure, Code: int32(code), Message: peerhttp.Plain(err).Error(),
+		}}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/component-base/metrics/prometheus/slis"
 
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
+	"github.com/rundigitalplatform/rookery/apiserver/internal/orders"
 	"github.com/rundigitalplatform/rookery/apiserver/openapi"
 )
 
@@ -28,6 +29,7 @@ func (s *Server) routes(api http.Handler, described ...openapi.Source) (http.Han
 	for path, h := range map[string]http.Handler{"/api": api, "/api/": api, "/apis": named, "/apis/": named} {
 		mux.Handle(path, h)
 	}
+	orders.Server{Client: s.client, Agent: s.askAgent, Fail: s.fail}.Register(mux)
 	docs := s.extensions.Documents(openapi.Handler(described...))
 	mux.Handle("/openapi/", docs)
 	s.installHealth(mux)

@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	batchlisters "k8s.io/client-go/listers/batch/v1"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
@@ -65,54 +64,29 @@ func restoredUnder(all []*checkpoint.Checkpoint, pod *corev1.Pod) *checkpoint.Ch
 	return nil
 }
 
-// gating is the client of a controller that makes pods. It gives them [checkpoint.Gate] where that is needed.
-type gating struct {
-	kubernetes.Interface
-	rules gateRules
-}
-
 func withGates(e *env, client kubernetes.Interface) kubernetes.Interface {
-	return gating{client, newGateRules(e)}
+	return podHooks{create: newGateRules(e).create}.around(client)
 }
 
-func (c gating) CoreV1() typedcorev1.CoreV1Interface {
-	return gatingCore{c.Interface.CoreV1(), c.rules}
-}
-
-type gatingCore struct {
-	typedcorev1.CoreV1Interface
-	rules gateRules
-}
-
-func (c gatingCore) Pods(namespace string) typedcorev1.PodInterface {
-	return gatingPods{c.CoreV1Interface.Pods(namespace), c.rules, namespace}
-}
-
-type gatingPods struct {
-	typedcorev1.PodInterface
-	rules     gateRules
-	namespace string
-}
-
-func (c gatingPods) Create(ctx context.Context, pod *corev1.Pod, o metav1.CreateOptions) (*corev1.Pod, error) {
-	all, err := c.rules.in(ctx, c.namespace)
+func (g gateRules) create(ctx context.Context, pods namespacedPods, pod *corev1.Pod, o metav1.CreateOptions) (*corev1.Pod, error) {
+	all, err := g.in(ctx, pods.namespace)
 	switch {
 	case err == nil:
 	case mountsClaim(&pod.Spec):
 		return nil, err
 	default:
-		c.rules.logger.Warn("pod is created without a look at the checkpoints", "err", err)
+		g.logger.Warn("pod is created without a look at the checkpoints", "err", err)
 	}
 	restored := restoredUnder(all, pod)
-	gate := c.rules.waits(all, pod) || restored != nil && time.Since(restored.Status.Since.Time) < straggling
-	if pod.Spec.NodeName != "" && c.rules.waits(all, pod) { // a pod that names its node cannot have a gate
-		return nil, c.rules.holdBack(ctx, all, pod)
+	gate := g.waits(all, pod) || restored != nil && time.Since(restored.Status.Since.Time) < straggling
+	if pod.Spec.NodeName != "" && g.waits(all, pod) { // a pod that names its node cannot have a gate
+		return nil, g.holdBack(ctx, all, pod)
 	}
 	if gate && pod.Spec.NodeName == "" && !checkpoint.Gated(pod) {
 		pod = pod.DeepCopy()
 		pod.Spec.SchedulingGates = append(pod.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: checkpoint.Gate})
 	}
-	return c.PodInterface.Create(ctx, pod, o)
+	return pods.Create(ctx, pod, o)
 }
 
 // holdBack is for a pod that has to wait and cannot be gated. Its controller tries again after the error.

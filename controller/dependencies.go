@@ -26,6 +26,8 @@ const (
 	resumeWait = time.Minute
 	// crashes is after how many restarts a container that fails again counts as failed.
 	crashes = 5
+	// stopped is why a dependency is dismissed that a user has stopped.
+	stopped = "it is stopped"
 )
 
 // dependencies are the objects of one namespace by which it is decided whether a gated pod may start.
@@ -113,7 +115,6 @@ func takesOver(pod *corev1.Pod) bool {
 
 // standingOf says how far a dependency of a pod is, and why it is not further if there is more to say.
 func (s dependencies) standingOf(d podoptions.Dependency, of *corev1.Pod, resumes bool) (standing, string) {
-	const stopped = "it is stopped"
 	deployment, daemonSet, job := named(s.deployments, d.Name), named(s.daemonSets, d.Name), named(s.jobs, d.Name)
 	switch {
 	case d.Kind == "Deployment" && deployment != nil:
@@ -218,6 +219,8 @@ func (s dependencies) ofPods(d podoptions.Dependency, oneWillDo bool, current fu
 	for _, pod := range s.pods {
 		switch node := pod.Spec.NodeName; {
 		case !current(pod) || pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodFailed:
+		case d.Condition != podoptions.WhenCompleted && podoptions.OrderOf(pod, d.Container).Verb.Stops():
+			count[dismissed]++
 		case s.members[node].Stale && (oneWillDo || s.members[node].Liveness == Alive):
 			count[pending]++
 		case node != "" && s.members[node].Liveness != Alive || disrupted(pod) || unschedulable(pod):
@@ -235,6 +238,8 @@ func (s dependencies) ofPods(d podoptions.Dependency, oneWillDo bool, current fu
 		return faulted, why
 	case count[missing] > 0 && count[pending] == 0:
 		return missing, ""
+	case count[dismissed] > 0 && count[pending] == 0:
+		return dismissed, stopped
 	}
 	return pending, ""
 }
@@ -254,6 +259,8 @@ func ofContainer(d podoptions.Dependency, pod *corev1.Pod) (standing, string) {
 	}
 	status, state := pod.Status.ContainerStatuses[i], podoptions.StateOf(pod, d.Container)
 	switch {
+	case state.Pending.Starts():
+		return pending, ""
 	case status.State.Waiting != nil && status.State.Waiting.Reason == "ContainerCreating":
 		return pending, "" // its last end was with its machine, and it waits for dependencies of its own
 	case d.Condition == podoptions.WhenStarted && (ptr.Deref(status.Started, false) || state.Final || state.Status == "restarting"),

@@ -30,7 +30,11 @@ func runReplicaSet(ctx context.Context, e *env) error {
 	if _, err := pods.AddEventHandler(s.handler()); err != nil {
 		return fmt.Errorf("watch pods: %w", err)
 	}
-	client := pacedClient{resumingClient{withGates(e, e.client), s}, p}
+	numbered, err := withNumbers(e, withGates(e, e.client))
+	if err != nil {
+		return err
+	}
+	client := pacedClient{podHooks{create: s.create}.around(numbered), p}
 	c := replicaset.NewReplicaSetController(ctx, pacedSource{sets, p}, withoutSurplus(e), client, replicaset.BurstReplicas)
 	return e.runWorkers(ctx, c.Run, workers)
 }

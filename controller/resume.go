@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"sync"
@@ -9,12 +10,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -22,7 +22,8 @@ import (
 const successionTime = time.Minute
 
 // succession tells the new pods of ReplicaSets which of them take over from a pod that was evicted or lost its machine:
-// see [podoptions.ResumesAnnotation]. A pod that a user deletes has no successor, and so starts anew. It may be used
+// see [podoptions.ResumesAnnotation]. A pod that a user deletes while it runs has no successor, and so starts anew.
+// It may be used
 // concurrently.
 type succession struct {
 	pods    cache.Indexer
@@ -38,6 +39,7 @@ type predecessor struct {
 	at        time.Time
 	exited    map[string]int32
 	layers    string // its successor's [keptlayers.Annotation]
+	number    string // its [replica.NumberAnnotation]
 	succeeded bool
 }
 
@@ -55,16 +57,18 @@ func (s *succession) note(obj any) {
 	if owner == nil || pod.Spec.NodeName == "" || time.Since(at) > successionTime {
 		return
 	}
-	if !disrupted(pod) && s.members.Snapshot()[pod.Spec.NodeName].Liveness == Alive {
+	if !disrupted(pod) && !podoptions.Stopped(pod) && s.members.Snapshot()[pod.Spec.NodeName].Liveness == Alive {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.left, func(_ types.UID, p *predecessor) bool { return time.Since(p.at) > 2*successionTime })
 	if s.left[pod.UID] == nil {
-		s.left[pod.UID] = &predecessor{owner: owner.UID, at: at, exited: podoptions.StayEnded(pod, at)}
+		s.left[pod.UID] = &predecessor{
+			owner: owner.UID, at: at, exited: podoptions.StayEnded(pod, at), number: pod.Annotations[replica.NumberAnnotation],
+		}
 		if pod.DeletionTimestamp != nil { // a peer may have evicted it for the size of its layers
-			s.left[pod.UID].layers = keptlayers.List([]*corev1.Pod{pod})
+			s.left[pod.UID].layers = cmp.Or(keptlayers.List([]*corev1.Pod{pod}), pod.Annotations[keptlayers.Annotation])
 		}
 	}
 }
@@ -104,46 +108,25 @@ func (s *succession) take(pod *corev1.Pod, namespace string) *predecessor {
 	return nil
 }
 
-// resumingClient marks the pods that it creates as the succession says.
-type resumingClient struct {
-	kubernetes.Interface
-	*succession
-}
-
-func (c resumingClient) CoreV1() typedcorev1.CoreV1Interface {
-	return resumingCore{c.Interface.CoreV1(), c.succession}
-}
-
-type resumingCore struct {
-	typedcorev1.CoreV1Interface
-	*succession
-}
-
-func (c resumingCore) Pods(namespace string) typedcorev1.PodInterface {
-	return resumingPods{c.CoreV1Interface.Pods(namespace), c.succession, namespace}
-}
-
-type resumingPods struct {
-	typedcorev1.PodInterface
-	*succession
-	namespace string
-}
-
-func (c resumingPods) Create(ctx context.Context, pod *corev1.Pod, o metav1.CreateOptions) (*corev1.Pod, error) {
-	before := c.take(pod, c.namespace)
+// create is a hook that marks a new pod as the succession says.
+func (s *succession) create(ctx context.Context, pods namespacedPods, pod *corev1.Pod, o metav1.CreateOptions) (*corev1.Pod, error) {
+	before := s.take(pod, pods.namespace)
 	if before == nil {
-		return c.PodInterface.Create(ctx, pod, o)
+		return pods.Create(ctx, pod, o)
 	}
 	pod = pod.DeepCopy()
 	podoptions.Resume(pod, before.exited)
 	if before.layers != "" {
 		pod.Annotations[keptlayers.Annotation] = before.layers
 	}
-	created, err := c.PodInterface.Create(ctx, pod, o)
+	if before.number != "" {
+		pod.Annotations[replica.NumberAnnotation] = before.number
+	}
+	created, err := pods.Create(ctx, pod, o)
 	if err != nil {
-		c.mu.Lock()
+		s.mu.Lock()
 		before.succeeded = false
-		c.mu.Unlock()
+		s.mu.Unlock()
 	}
 	return created, err
 }

@@ -17,9 +17,10 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
-// A held pod looks at the pods every orderPoll, and lists the workloads every orderRelist. Only the leader has
+// A held pod looks at the pods every orderPoll, at first more often, and lists the workloads every orderRelist. Only the leader has
 // informers of those.
 const orderPoll, orderRelist = 250 * time.Millisecond, 5 * time.Second
 
@@ -54,7 +55,7 @@ func (o StartOrder) Await(ctx context.Context, pod *corev1.Pod, own func(types.U
 			if s.awaitsPeer() {
 				since = s.now
 			}
-			d := s.decideWith(pod, patience{resumes: true, waited: s.now.Sub(since), booted: true})
+			d := s.decideWith(pod, patience{resumes: !orderedToStart(pod), waited: s.now.Sub(since), booted: true})
 			if d.waits == "" {
 				return d.without
 			}
@@ -63,10 +64,17 @@ func (o StartOrder) Await(ctx context.Context, pod *corev1.Pod, own func(types.U
 				waits(told)
 			}
 		}
-		if !backoff.Sleep(ctx, orderPoll) {
+		if !backoff.Sleep(ctx, min(orderPoll, orderPoll/16+time.Since(since)/16)) {
 			return nil
 		}
 	}
+}
+
+// orderedToStart tells whether a user has started a container of a pod, and wants it to wait as it did the first time.
+func orderedToStart(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+		return podoptions.OrderOf(pod, c.Name).AfterDependencies && podoptions.StateOf(pod, c.Name).Pending != ""
+	})
 }
 
 // workloads lists those of a namespace, as this peer has them.

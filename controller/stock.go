@@ -79,7 +79,11 @@ func runDaemonSet(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
-	holder, sets, client := updatehold.DaemonSets(cfg, withGates(e, e.client))
+	numbered, err := withNumbers(e, withGates(e, e.client))
+	if err != nil {
+		return err
+	}
+	holder, sets, client := updatehold.DaemonSets(cfg, numbered)
 	c, err := daemon.NewDaemonSetsController(ctx, sets, e.Apps().V1().ControllerRevisions(), e.Core().V1().Pods(),
 		e.Core().V1().Nodes(), client, flowcontrol.NewBackOff(time.Second, 15*time.Minute))
 	if err != nil {

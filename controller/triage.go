@@ -11,6 +11,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/placement/successor"
 	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -40,7 +41,11 @@ func (t triage) stranded(pod *corev1.Pod) bool {
 }
 
 // placeable tells whether another node suits a pod and those of its volumes that are not replicated, and has room for it.
+// None does for a pod that [triage.rests].
 func (t triage) placeable(pod *corev1.Pod) bool {
+	if t.rests(pod) {
+		return false
+	}
 	volumes, _ := t.inherited(pod)
 	next := *pod
 	next.Spec.NodeName = ""
@@ -69,4 +74,16 @@ func (t triage) serves(pod *corev1.Pod) bool {
 		its := metav1.GetControllerOfNoCopy(other)
 		return its != nil && its.UID == owner.UID && other.Spec.NodeName != pod.Spec.NodeName && podutil.IsPodReady(other)
 	}))
+}
+
+// rests tells whether a user has stopped a pod, and no other has to be where it is. A successor would not run, and
+// would lack its files.
+func (t triage) rests(pod *corev1.Pod) bool {
+	follows := func(other *corev1.Pod) bool {
+		a := other.Spec.Affinity
+		return other.Namespace == pod.Namespace && a != nil && a.PodAffinity != nil &&
+			len(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution) > 0 && !podoptions.Stopped(other) && !podutil.IsPodTerminal(other)
+	}
+	return podoptions.Stopped(pod) && !slices.ContainsFunc(t.pods, follows) &&
+		!slices.ContainsFunc(t.sharing(pod), func(other *corev1.Pod) bool { return !podoptions.Stopped(other) })
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -32,6 +33,17 @@ func (f freezer) set(frozen bool) error {
 		return setControl(f.path, f.frozen)
 	}
 	return setControl(f.path, f.thawed)
+}
+
+// thawAll thaws the group, and those below it: a user may have paused a container.
+func (f freezer) thawAll() error {
+	name := filepath.Base(f.path)
+	return filepath.WalkDir(filepath.Dir(f.path), func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Name() == name {
+			err = setControl(path, f.thawed)
+		}
+		return unlessGone(err)
+	})
 }
 
 // Pause implements Pauser. It fails if the kernel has no freezer.

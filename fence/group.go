@@ -52,7 +52,7 @@ func (System) Kill(group string) (left int, err error) {
 		return left, err
 	}
 	// With version 1 of control groups, a frozen process dies only when it is thawed.
-	return left, unlessGone(freezerOf(group).set(false))
+	return left, freezerOf(group).thawAll()
 }
 
 // bar lets no new processes begin in a control group and below; those that are there stay. A group that is gone,

@@ -16,12 +16,16 @@ import (
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
 // act begins an action. Called with mu.
 func (w *worker) act(action plan.Action) {
 	t := task{Task: plan.Task{Kind: action.Kind, Grace: action.Grace}, id: action.ID}
+	if m := w.memory[action.Container]; m != nil {
+		t.Order = m.Order.ID
+	}
 	switch action.Kind {
 	case plan.CancelStart, plan.CancelStop:
 		w.busy[action.Container].cancel()
@@ -39,6 +43,11 @@ func (w *worker) act(action plan.Action) {
 			w.stop(ctx, action)
 			return false // the engine knows how it ended
 		})
+	case plan.Freeze:
+		w.launch(action.Container, t, func(ctx context.Context) bool {
+			w.freeze(ctx, action.Container, action.ID, action.Order == podoptions.VerbPause)
+			return false
+		})
 	case plan.Resize:
 		w.launch(action.Container, t, func(ctx context.Context) bool { w.resize(ctx, action); return true })
 	case plan.SetupVolumes:
@@ -46,7 +55,7 @@ func (w *worker) act(action plan.Action) {
 	case plan.RunSandbox:
 		w.launchWhole(t, "FailedCreatePodSandBox", "Failed to create pod sandbox: %v", w.runSandbox)
 	case plan.RemoveSandbox:
-		w.launchWhole(t, "FailedKillPod", "error killing pod: %v", func(ctx context.Context) error { return w.removeSandbox(ctx, action.Container) })
+		w.launchWhole(t, "FailedKillPod", "error killing pod: %v", func(ctx context.Context) error { return w.removeSandbox(ctx, action) })
 	case plan.Attach:
 		w.launchWhole(t, "FailedCreatePodSandBox", "Failed to set up the pod's network: %v", w.attach)
 	case plan.Teardown:
@@ -230,9 +239,10 @@ func (w *worker) attach(ctx context.Context) error {
 	return nil
 }
 
-// removeSandbox removes one that is dead, so that the next can be made, or one in which
-// trigger has ended so that all containers start over.
-func (w *worker) removeSandbox(ctx context.Context, trigger string) error {
+// removeSandbox removes one that is dead, so that the next can be made; one in which the action's
+// container has ended so that all start over; or one that orders have left empty.
+func (w *worker) removeSandbox(ctx context.Context, action plan.Action) error {
+	trigger, ordered := action.Container, action.Order != ""
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	w.mu.Lock()
@@ -241,7 +251,7 @@ func (w *worker) removeSandbox(ctx context.Context, trigger string) error {
 	if old == nil {
 		return nil
 	}
-	if trigger == "" {
+	if trigger == "" && !ordered {
 		w.event(v1.EventTypeNormal, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.")
 	}
 	w.tellLayer(w.a.layers.Hold(ctx, w.spec(), old.Containers, false))
@@ -250,7 +260,12 @@ func (w *worker) removeSandbox(ctx context.Context, trigger string) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	plan.SandboxReplaced(w.pod, w.memory, old, time.Now(), w.terminated)
+	if ordered {
+		plan.SandboxRenewed(w.pod, w.memory, old, time.Now(), w.terminated)
+		w.files.ready = false // its volumes may be replaced or moved while it is stopped
+	} else {
+		plan.SandboxReplaced(w.pod, w.memory, old, time.Now(), w.terminated)
+	}
 	if trigger != "" {
 		plan.Reset(w.pod, w.memory, trigger)
 	} else if !w.setup.attached { // it has ended before this daemon began, as with the machine: that was no crash

@@ -41,7 +41,7 @@ const (
 // use is called with mu.
 func (w *worker) use() claimUse {
 	switch {
-	case w.ending.over || len(claimref.All(w.pod, "")) == 0:
+	case w.ending.over || w.parked() || len(claimref.All(w.pod, "")) == 0:
 		return unused
 	case w.files.ready || !w.view.known || w.view.sandbox != nil && w.view.sandbox.Running:
 		return mounted
@@ -66,7 +66,11 @@ func (w *worker) tellUse() {
 
 // User names a pod of this peer that uses a claim, running or about to; "": there is none.
 func (a *Agent) User(namespace, claim string) (pod string) {
-	a.eachUser(namespace, claim, func(w *worker) { pod = w.pod.Name })
+	a.eachUser(namespace, claim, func(w *worker) {
+		if !w.parked() {
+			pod = w.pod.Name
+		}
+	})
 	return pod
 }
 

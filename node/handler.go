@@ -32,6 +32,7 @@ func (a *Agent) Handler() http.Handler {
 		mux.Handle(path, used)
 	}
 	a.stopped(mux)
+	a.signals(mux)
 	a.kubelet(mux)
 	return mux
 }
@@ -67,11 +68,14 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 	if w == nil {
 		return stream.Container{}, &stream.Error{Status: http.StatusNotFound, Message: fmt.Sprintf("pod %q is not on this peer", pod)}
 	}
+	if name == "" {
+		name = w.spec().Spec.Containers[0].Name
+	}
+	if holder, found := w.holder(name); found {
+		return stream.Container{ID: holder.ID}, nil
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if name == "" {
-		name = w.pod.Spec.Containers[0].Name
-	}
 	c := spec.Find(w.pod, name)
 	if c == nil {
 		return stream.Container{}, &stream.Error{Status: http.StatusNotFound, Message: fmt.Sprintf("container %q not found in pod %q", name, pod)}
@@ -87,7 +91,7 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 		actual = plan.Previous(w.view.sandbox, name)
 	}
 	if actual == nil || actual.State == runtime.Created {
-		if w.memory[name].Fate == plan.Stays { // it could not start, or has ended before a reboot or in another pod
+		if m := w.memory[name]; m.Fate == plan.Stays || m.Halted() { // it could not start, or has ended on another peer
 			return stream.Container{}, nil
 		}
 		return stream.Container{}, &stream.Error{Status: http.StatusBadRequest,
@@ -99,6 +103,9 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 		Exec: func(command []string) (runtime.ExecOptions, error) {
 			if s.a.cfg.paused(of, time.Now()) {
 				return runtime.ExecOptions{}, fmt.Errorf("pod %s is paused until its peer has a quorum again: see `rookery status`", pod)
+			}
+			if actual.Paused {
+				return runtime.ExecOptions{}, fmt.Errorf("container %s is paused: unpause it first", name)
 			}
 			run, err := spec.Exec(of, c, command)
 			if err == nil && len(run.Command) < len(command) && run.Command[0] == carried.FileTools { // only with options

@@ -1,10 +1,10 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -124,8 +124,9 @@ func (w *worker) healthBefore(name, id string) probe.Health {
 // reportLifecycle adds to a container's report what follows from its options. Called with mu.
 func (w *worker) reportLifecycle(name string, k *status.Container, now time.Time) {
 	m := w.memory[name]
+	k.Report = m.Report(k.Actual)
 	switch {
-	case m.Fate == plan.Stays:
+	case m.Fate == plan.Stays, m.Order.Verb.Stops() && m.Obeyed:
 		k.State = podoptions.Exited
 	case k.Actual != nil && k.Actual.State == runtime.Running:
 		health := w.healthOf(name, k.Actual)
@@ -140,8 +141,8 @@ func (w *worker) reportLifecycle(name string, k *status.Container, now time.Time
 
 // healthOf is the health of a running container. Called with mu.
 func (w *worker) healthOf(name string, actual *runtime.Container) probe.Health {
-	if failed := w.container(actual.ID).hookFailed; failed != "" {
-		return probe.Health{State: podoptions.Unhealthy, Output: failed}
+	if err := w.memory[name].PostStart.Err(); err != nil {
+		return probe.Health{State: podoptions.Unhealthy, Output: "its postStart " + err.Error()}
 	}
 	if p := w.probes[name]; p != nil && p.id == actual.ID {
 		return p.set.Verdict().Health
@@ -155,33 +156,36 @@ func (w *worker) healthOf(name string, actual *runtime.Container) probe.Health {
 // postStartHooks runs those of the container's options. As in Docker Compose, a container whose hook fails runs on; it
 // counts as unhealthy.
 func (w *worker) postStartHooks(ctx context.Context, name, id string) {
-	err := w.runHooks(ctx, name, id, w.lifecycle(name).PostStart)
-	if err == nil || ctx.Err() != nil {
+	result := w.runHooks(ctx, name, id, w.lifecycle(name).PostStart)
+	if ctx.Err() != nil {
 		return
 	}
-	w.containerEvent(name, v1.EventTypeWarning, "FailedPostStartHook", "PostStartHook failed: %v", err)
 	w.mu.Lock()
-	w.container(id).hookFailed = fmt.Sprintf("its postStart hook failed: %.1000v", err)
+	w.memory[name].PostStart = result
 	w.mu.Unlock()
+	if err := result.Err(); err != nil {
+		w.containerEvent(name, v1.EventTypeWarning, "FailedPostStartHook", "PostStartHook failed: %v", err)
+	}
 }
 
 // runHooks runs hooks in order, until one fails.
-func (w *worker) runHooks(ctx context.Context, name, id string, hooks []podoptions.Hook) error {
+func (w *worker) runHooks(ctx context.Context, name, id string, hooks []podoptions.Hook) (result podoptions.HookResult) {
+	const reported = 1000 // bytes of output, which every peer stores
 	pod := w.spec()
+	var out limited
 	for _, h := range hooks {
 		exec, err := spec.Exec(pod, spec.Find(pod, name), h.Exec.Command(h.Command))
-		if err != nil {
-			return err
+		if err == nil {
+			exec.Streams = runtime.Streams{Stdout: &out, Stderr: &out}
+			result.ExitCode, err = w.a.cfg.Runtime.Exec(ctx, id, exec)
 		}
-		var out limited
-		exec.Streams = runtime.Streams{Stdout: &out, Stderr: &out}
-		code, err := w.a.cfg.Runtime.Exec(ctx, id, exec)
 		if err != nil {
-			return err
+			result.Error = fmt.Sprintf("%.*v", reported, err)
 		}
-		if code != 0 {
-			return fmt.Errorf("command %q exited with %d: %s", h.Command, code, bytes.TrimSpace(out.bytes()))
+		if result.Err() != nil {
+			break
 		}
 	}
-	return nil
+	result.Output = strings.ToValidUTF8(fmt.Sprintf("%.*s", reported, out.bytes()), "?")
+	return result
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -55,8 +56,8 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 	// What the API or the scheduler would keep from a node that does not say that it can.
 	s.DeclaredFeatures = []string{ // sorted
 		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits",
-		BackupsFeature, DrainsFeature, operation.Feature, placement.OptionsFeature, placement.PressureFeature,
-		SourcesFeature,
+		BackupsFeature, DrainsFeature, operation.Feature, podoptions.OrdersFeature, placement.OptionsFeature,
+		placement.PressureFeature, SourcesFeature,
 	}
 	unfit := r.cfg.unfit()
 	if unfit != "" && hasCondition(s, v1.NodeReady, v1.ConditionUnknown) {

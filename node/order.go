@@ -12,7 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
-// StartOrder holds back a pod that starts again where it ran, as after a reboot, and so passes no scheduling gate.
+// StartOrder holds back a pod that starts again where it ran, as after a reboot or by an order, and so passes no scheduling gate.
 type StartOrder interface {
 	// Await blocks until the workloads that the pod depends on are back, it has waited long enough, or ctx ends. It
 	// returns the dependencies without which the pod starts. own returns the status of a pod of this peer, which the API
@@ -23,23 +23,26 @@ type StartOrder interface {
 // startHold is the wait of one sandbox for [StartOrder].
 type startHold struct {
 	sandbox string // its ID
+	orders  string // see [worker.orderedStarts]
 	waits   string // for what; empty: the wait is over
 	cancel  context.CancelFunc
 }
 
-// holdStart begins the wait for the dependencies of a pod that has got a new sandbox, or ends it. Called with mu.
+// holdStart begins the wait for the dependencies of a pod that has got a new sandbox or an order to start, or
+// ends it. Called with mu.
 func (w *worker) holdStart() {
 	s := w.view.sandbox
 	wanted := s != nil && s.Running && w.ending.halt.Since.IsZero()
-	if w.hold != nil && (!wanted || w.hold.sandbox != s.ID) {
+	orders := w.orderedStarts()
+	if w.hold != nil && (!wanted || w.hold.sandbox != s.ID || w.hold.orders != orders) {
 		w.hold.cancel()
 		w.hold = nil
 	}
-	if w.hold != nil || !wanted || w.a.cfg.StartOrder == nil || !w.startsAgain() {
+	if w.hold != nil || !wanted || w.a.cfg.StartOrder == nil || orders == "" && !w.startsAgain() {
 		return
 	}
 	ctx, cancel := context.WithCancel(w.ctx)
-	hold, pod := &startHold{sandbox: s.ID, waits: "waits for its dependencies", cancel: cancel}, w.pod
+	hold, pod := &startHold{sandbox: s.ID, orders: orders, waits: "waits for its dependencies", cancel: cancel}, w.pod
 	w.hold = hold
 	tell := func(waits string) {
 		w.mu.Lock()
@@ -67,10 +70,24 @@ func (w *worker) startsAgain() bool {
 		if len(m.Options.DependsOn) > 0 && plan.Newest(w.view.sandbox, name) != nil {
 			return false
 		}
-		ran = ran || m.Attempt >= 0 && m.Fate != plan.Stays && len(m.Options.DependsOn) > 0
-		depends = depends || slices.ContainsFunc(m.Options.DependsOn, func(d podoptions.Dependency) bool { return d.Kind != "" })
+		ran = ran || m.Attempt >= 0 && m.Fate != plan.Stays && !m.OwesStart() && len(m.Options.DependsOn) > 0
+		depends = depends || dependsOnOtherPods(m)
 	}
 	return ran && depends
+}
+
+func dependsOnOtherPods(m *plan.Memory) bool {
+	return slices.ContainsFunc(m.Options.DependsOn, func(d podoptions.Dependency) bool { return d.Kind != "" })
+}
+
+// orderedStarts joins the IDs of the orders that wait for other pods. Called with mu.
+func (w *worker) orderedStarts() (ids string) {
+	for _, c := range w.pod.Spec.Containers {
+		if m := w.memory[c.Name]; m.AwaitsDependencies() && dependsOnOtherPods(m) {
+			ids += m.Order.ID
+		}
+	}
+	return ids
 }
 
 // heldFor is [plan.Input.Held]. Called with mu.

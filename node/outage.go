@@ -49,7 +49,7 @@ func (a *Agent) tellNeighbours(pod *v1.Pod) {
 func (w *worker) resumeAfterOutage() {
 	for name, m := range w.memory {
 		// An end without a container was in the pod that this one replaces.
-		if m.Fate != plan.Stays || m.Ended == nil || m.Ended.ExitCode == 0 || m.Ended.ContainerID == "" ||
+		if m.Fate != plan.Stays || m.Halted() || !m.Signalled.IsZero() || m.Ended == nil || m.Ended.ExitCode == 0 || m.Ended.ContainerID == "" ||
 			!w.ending.halt.Since.IsZero() {
 			continue
 		}

@@ -64,7 +64,9 @@ func (w *worker) newProbes(c *v1.Container, actual *runtime.Container) *probe.Se
 		Once: func(ctx context.Context, p *v1.Probe) (bool, string, error) {
 			return w.a.prober.Once(ctx, c, podIP, p, exec)
 		},
-		Paused:  func(since time.Time) bool { return w.a.cfg.paused(w.spec(), since) },
+		Paused: func(since time.Time) bool {
+			return w.a.cfg.paused(w.spec(), since) || w.pausedByUser(c.Name, id, since)
+		},
 		Changed: w.kick,
 		Warned: func(kind probe.Kind, message string) {
 			w.containerEvent(c.Name, v1.EventTypeWarning, "ProbeWarning", "%s probe warning: %s", kind, message)
@@ -84,7 +86,7 @@ func (w *worker) health() map[string]plan.Health {
 	for name, p := range w.probes {
 		v := p.set.Verdict()
 		h := plan.Health{Started: v.Started, Unhealthy: w.container(p.id).unhealthy}
-		h.CheckFailed = v.Health.State == podoptions.Unhealthy || w.container(p.id).hookFailed != ""
+		h.CheckFailed = v.Health.State == podoptions.Unhealthy || w.memory[name].PostStart.Err() != nil
 		h.Ready = v.Started && v.Ready && !h.CheckFailed
 		if c := spec.Find(w.pod, name); c != nil && v.Failed != "" {
 			failed := c.LivenessProbe

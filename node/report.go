@@ -97,7 +97,7 @@ func (w *worker) reportContainer(c *v1.Container, now time.Time) status.Containe
 	if task != nil && task.Kind == plan.Start {
 		k.Started = false // postStart still runs
 	}
-	restarts := k.Ended != nil && w.ending.halt.Since.IsZero() && m.Restarts(w.pod, c, k.Ended)
+	restarts := k.Ended != nil && w.ending.halt.Since.IsZero() && !m.Halted() && m.Restarts(w.pod, c, k.Ended)
 	if at := m.Due(k.Ended, now); restarts && task == nil && now.Before(at) && m.Backoff > 0 {
 		k.Waiting = w.crashLoop(c, m)
 	}
@@ -107,7 +107,7 @@ func (w *worker) reportContainer(c *v1.Container, now time.Time) status.Containe
 	if w.setup.withheld != nil {
 		k.Waiting = &v1.ContainerStateWaiting{Reason: string(health.HeldBack), Message: w.setup.withheld.Error()}
 	}
-	if !w.ending.halt.Since.IsZero() && k.Ended != nil {
+	if !w.ending.halt.Since.IsZero() && k.Ended != nil || m.Halted() {
 		k.Waiting = nil
 	}
 	w.reportLifecycle(c.Name, &k, now)

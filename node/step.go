@@ -45,6 +45,7 @@ func (w *worker) step() {
 	if wanted && !w.ending.halt.Since.IsZero() { // its end does not wait for the backoff of a start that failed
 		w.setup.failures, w.setup.retryAt = 0, time.Time{}
 	}
+	w.takeOrders()
 	w.abandonVolumes()
 	w.admit()
 	w.syncProbes()
@@ -142,13 +143,8 @@ func (w *worker) decideHalt(now time.Time) {
 	pod := w.pod
 	switch {
 	case w.ending.held && !w.gone && w.ending.halt.Since.IsZero():
-	case w.gone || pod.DeletionTimestamp != nil:
-		grace := plan.PodGrace(pod)
-		if g := pod.DeletionGracePeriodSeconds; g != nil {
-			grace = time.Duration(*g) * time.Second
-		} else if w.gone {
-			grace = 0 // removed from the API without a word: by force
-		}
+	case w.gone || pod.DeletionTimestamp != nil || removesItself(pod):
+		grace := deletionGrace(pod, w.gone)
 		if !w.ending.halt.Remove {
 			w.ending.halt.Since = now
 			w.ending.halt.Grace = grace

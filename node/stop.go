@@ -12,6 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -29,13 +30,15 @@ func (w *worker) stop(ctx context.Context, action plan.Action) {
 	if p := w.probes[action.Container]; p != nil && p.id == action.ID {
 		p.set.OnlyReadiness()
 	}
+	actual := plan.Newest(w.view.sandbox, action.Container)
 	w.mu.Unlock()
-	deadline := time.Now().Add(action.Grace)
-	w.preStop(ctx, action, deadline)
+	if actual != nil && actual.Paused {
+		w.freeze(ctx, action.Container, action.ID, false)
+	}
+	grace := w.warn(ctx, action)
 	if ctx.Err() != nil {
 		return
 	}
-	grace := max(time.Until(deadline), minGrace)
 	call, cancel := context.WithTimeout(ctx, grace+engineSlack)
 	defer cancel()
 	if err := w.a.cfg.Runtime.StopContainer(call, action.ID, grace); err != nil && ctx.Err() == nil {
@@ -43,6 +46,23 @@ func (w *worker) stop(ctx context.Context, action plan.Action) {
 		w.containerEvent(action.Container, v1.EventTypeWarning, "FailedKillPod", "error killing container: %v", err)
 		backoff.Sleep(ctx, retryEngine) // the next step asks again
 	}
+}
+
+// warn runs the hooks before a stop, and returns the time between its signal and its kill. As in Docker Compose, the
+// timeout of an order begins after the hooks.
+func (w *worker) warn(ctx context.Context, action plan.Action) time.Duration {
+	grace := action.Grace
+	switch action.Order {
+	case podoptions.VerbKill:
+	case "":
+		deadline := time.Now().Add(grace)
+		w.preStop(ctx, action, deadline)
+		return max(time.Until(deadline), minGrace)
+	default:
+		action.Grace = max(grace, plan.PodGrace(w.spec()))
+		w.preStop(ctx, action, time.Now().Add(action.Grace))
+	}
+	return grace
 }
 
 // preStop runs the hooks of a container, once.
@@ -70,7 +90,15 @@ func (w *worker) preStop(ctx context.Context, action plan.Action, deadline time.
 	if own {
 		err = w.hook(hook, pod, c, action.ID, c.Lifecycle.PreStop)
 	}
-	if err = errors.Join(err, w.runHooks(hook, c.Name, action.ID, more)); err != nil && ctx.Err() == nil {
+	result := w.runHooks(hook, c.Name, action.ID, more)
+	if ctx.Err() != nil {
+		return
+	}
+	w.mu.Lock()
+	m.PreStop = result
+	w.mu.Unlock()
+	w.kick() // who waits for the stop sees what they have written
+	if err = errors.Join(err, result.Err()); err != nil {
 		w.containerEvent(c.Name, v1.EventTypeWarning, "FailedPreStopHook", "PreStopHook failed: %v", err)
 	}
 }

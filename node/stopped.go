@@ -9,7 +9,10 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
 	"github.com/rundigitalplatform/rookery/node/internal/layers"
+	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/stream"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
@@ -45,4 +48,31 @@ func (a *Agent) stopped(mux *http.ServeMux) {
 	handle("/log", func(w http.ResponseWriter, r *http.Request, holder runtime.Container) {
 		stream.Log(w, r, a.cfg.Runtime, holder.ID, a.log)
 	})
+}
+
+// holder returns the one that has the files and the log of a container which has run, but not in the pod's present
+// sandbox. It waits while they move there.
+func (w *worker) holder(name string) (_ runtime.Container, found bool) {
+	ctx, cancel := context.WithTimeout(w.ctx, holderTimeout)
+	defer cancel()
+	for {
+		w.mu.Lock()
+		pod, m, whole, actual := w.pod, w.memory[name], w.busy[""], plan.Newest(w.view.sandbox, name)
+		held := m != nil && (m.Attempt >= 0 || m.Halted()) && (actual == nil || actual.State == runtime.Created)
+		w.mu.Unlock()
+		if whole != nil && whole.Kind == plan.RemoveSandbox && backoff.Sleep(ctx, 20*time.Millisecond) {
+			continue
+		}
+		if !held || !w.a.layers.Keeps(pod, name) {
+			return runtime.Container{}, false
+		}
+		for _, uid := range append([]types.UID{pod.UID}, keptlayers.On(w.a.cfg.Name, pod.Annotations)...) {
+			if holder, found, err := w.a.layers.Holder(ctx, pod.Namespace, uid, name); err != nil {
+				w.a.log.Warn("look for the log of an earlier run", "pod", w.name(), "container", name, "err", err)
+			} else if found {
+				return holder, true
+			}
+		}
+		return runtime.Container{}, false
+	}
 }

@@ -93,17 +93,17 @@ type reports struct {
 
 // container is what is known of one attempt beside what the engine says.
 type container struct {
-	ours       bool              // this daemon has started it
-	pid        int               // of one of its processes; 0: none is known
-	gone       bool              // it has no process, whatever the engine has last said
-	unhealthy  string            // why it must be restarted; empty: it need not
-	starved    *int64            // its grace in seconds, if that is for resource pressure; else nil
-	stopped    bool              // this daemon has stopped it
-	failed     string            // the probe or hook for which it did; empty: it was an ordinary stop
-	hookFailed string            // how a postStart hook of its options has failed; empty: none has
-	message    *string           // of its termination; nil: not read yet
-	asked      bool              // as whom it was started
-	user       *v1.ContainerUser // the answer; nil: it cannot be told
+	ours      bool              // this daemon has started it
+	pid       int               // of one of its processes; 0: none is known
+	gone      bool              // it has no process, whatever the engine has last said
+	unhealthy string            // why it must be restarted; empty: it need not
+	starved   *int64            // its grace in seconds, if that is for resource pressure; else nil
+	thawed    time.Time         // when a user's pause of it last began or ended
+	stopped   bool              // this daemon has stopped it
+	failed    string            // the probe or hook for which it did; empty: it was an ordinary stop
+	message   *string           // of its termination; nil: not read yet
+	asked     bool              // as whom it was started
+	user      *v1.ContainerUser // the answer; nil: it cannot be told
 }
 
 // container returns what is kept of a container, from now on if nothing is yet. Called with mu.

@@ -52,7 +52,10 @@ func StayEnded(pod *v1.Pod, at time.Time) map[string]int32 {
 	maps.Copy(exited, inherited)
 	for _, c := range pod.Spec.Containers {
 		state := StateOf(pod, c.Name)
-		if state.Stays && (state.ExitCode == 0 || at.Sub(state.Since) > settledFailure) {
+		if OrderOf(pod, c.Name).ID != "" {
+			delete(exited, c.Name)
+		}
+		if state.Stays && state.Status == "exited" && (state.Stopped || state.ExitCode == 0 || at.Sub(state.Since) > settledFailure) {
 			exited[c.Name] = int32(state.ExitCode)
 		}
 	}

@@ -82,7 +82,7 @@ func (l *Leader) surge(c *cluster, s State, w *workload, old *corev1.Pod) Step {
 	case next == nil && late:
 		return l.end(c, s, Failed, fmt.Sprintf("its replacement could not be created: %v", l.refusal))
 	case next == nil:
-		return Step{Create: newSuccessor(w.set, a)}
+		return Step{Create: asReplica(newSuccessor(w.set, a), old)}
 	case !a.Created:
 		a.Created, l.refusal = true, nil
 		return Step{State: &s}

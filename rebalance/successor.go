@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -60,6 +61,21 @@ func newSuccessor(set *appsv1.ReplicaSet, a *Active) *corev1.Pod {
 	podoptions.Resume(pod, nil)
 	pod.Spec.NodeName, pod.Spec.SchedulingGates = a.To, foreignGates(&pod.Spec)
 	return pod
+}
+
+// asReplica gives a successor the number of the pod that it replaces, and what goes with that. old may be nil.
+func asReplica(next, old *corev1.Pod) *corev1.Pod {
+	if old == nil || replica.Number(old) == 0 {
+		return next
+	}
+	next.Annotations[replica.NumberAnnotation], next.Spec.Hostname = old.Annotations[replica.NumberAnnotation], old.Spec.Hostname
+	for i, volume := range next.Spec.Volumes {
+		if slices.ContainsFunc(old.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == volume.Name && v.EmptyDir != nil }) &&
+			volume.EmptyDir == nil {
+			next.Spec.Volumes[i].VolumeSource = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
+		}
+	}
+	return next
 }
 
 // foreignGates are the scheduling gates but [podoptions.Gate]. A pod that moves has run, so it need not wait again.

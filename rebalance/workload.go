@@ -147,7 +147,9 @@ func fixed(pod *corev1.Pod, w *workload) string {
 		return err.Error()
 	case off:
 		return fmt.Sprintf(`the annotation %s is "off"`, Annotation)
-	case slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return podoptions.StateOf(pod, c.Name).Stays }):
+	case slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+		return podoptions.StateOf(pod, c.Name).Stays || podoptions.OrderOf(pod, c.Name).Verb.Halts()
+	}):
 		return "it has a container that has ended, and is not to run again"
 	case deviceclaims.Any(pod): // a successor is bound without the scheduler, which alone allocates
 		return "it has the devices of a ResourceClaim"

@@ -240,6 +240,7 @@ type Container struct {
 	Labels         map[string]string
 	Image, ImageID string
 	State          State
+	Paused         bool // see [Controls]
 	PID            int
 	Created        time.Time
 	Started        time.Time // zero if never

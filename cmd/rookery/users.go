@@ -138,7 +138,7 @@ func changeUser(c *cobra.Command, method, path string, body any, done string) er
 
 func roleFlags(c *cobra.Command) *accountwire.Role {
 	var role accountwire.Role
-	c.Flags().StringVar(&role.Name, "role", "", "view, edit, admin, cluster-admin or another ClusterRole (required)")
+	c.Flags().StringVar(&role.Name, "role", "", "view, operator, edit, admin, cluster-admin or another ClusterRole (required)")
 	c.Flags().StringVarP(&role.Namespace, "namespace", "n", "", "where the role applies (default: the whole cluster)")
 	c.PreRunE = func(*cobra.Command, []string) error {
 		if role.Name == "" {

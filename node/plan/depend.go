@@ -6,10 +6,14 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// Awaited is the container of the same pod for which this one waits, or nil. Only its first start in a sandbox waits.
+// Awaited is the container of the same pod for which this one waits, or nil. Only its first start in a sandbox waits,
+// or a start that a user has ordered, if that says so.
 func Awaited(in Input, name string) *podoptions.Dependency {
 	m := in.Memory[name]
-	if len(m.Options.DependsOn) == 0 || m.Fate == Stays || Newest(in.Sandbox, name) != nil {
+	if m.AwaitsDependencies() {
+		return unmet(in, m.Options.DependsOn, false)
+	}
+	if len(m.Options.DependsOn) == 0 || m.Fate == Stays || m.OwesStart() || Newest(in.Sandbox, name) != nil {
 		return nil
 	}
 	return unmet(in, m.Options.DependsOn, m.Attempt >= 0 || m.Resuming)
@@ -31,7 +35,7 @@ func Waits(in Input, name string) string {
 func unmet(in Input, all []podoptions.Dependency, ranBefore bool) *podoptions.Dependency {
 	for i, d := range all {
 		m := in.Memory[d.Container]
-		if d.Kind != "" || m == nil {
+		if d.Kind != "" || m == nil || m.Halted() {
 			continue
 		}
 		if reached, failed := progress(in, d); !reached && !(failed && (d.Optional || ranBefore)) {
@@ -49,6 +53,9 @@ func unmet(in Input, all []podoptions.Dependency, ranBefore bool) *podoptions.De
 // progress tells whether a container of the pod has reached a condition, and else whether it has failed to.
 func progress(in Input, d podoptions.Dependency) (reached, failed bool) {
 	m, actual, health := in.Memory[d.Container], Newest(in.Sandbox, d.Container), in.Health[d.Container]
+	if m.OwesStart() {
+		return false, false
+	}
 	end := Ended(in.Sandbox, d.Container, m)
 	over := end != nil && !m.Restarts(in.Pod, spec.Find(in.Pod, d.Container), end)
 	switch d.Condition {

@@ -39,6 +39,7 @@ type Memory struct {
 	// Options are those of the pod's annotation; Restart is nil where it has no effect.
 	Options podoptions.Lifecycle `json:"-"`
 	Restarting
+	Ordering
 }
 
 // NewMemory is of a container that was never started.
@@ -96,6 +97,7 @@ func (m *Memory) Restarted(attempt int, before *v1.ContainerStateTerminated) {
 	}
 	m.Attempt, m.Fresh, m.Ended, m.Interrupted, m.Fate = attempt, false, nil, false, ""
 	m.Waiting, m.Retry, m.Tries, m.Resizing, m.Wanted = nil, time.Time{}, 0, "", nil
+	m.PostStart, m.Signalled = podoptions.HookResult{}, time.Time{}
 }
 
 // raise is for an end that leads to a restart.
@@ -152,6 +154,7 @@ const StartFailed = "RunContainerError"
 // former daemon started or that started late, and notes those that went away behind our back.
 // Terminated translates a container that has exited.
 func Observe(in Input, terminated func(name string, c *runtime.Container) *v1.ContainerStateTerminated) {
+	defer reinitialize(in)
 	for name, m := range in.Memory {
 		if _, busy := in.Busy[name]; busy {
 			continue
@@ -161,6 +164,7 @@ func Observe(in Input, terminated func(name string, c *runtime.Container) *v1.Co
 			if !m.Fresh && m.Ended == nil {
 				m.Ended = gone(in.Now)
 			}
+			m.check(nil)
 			m.judge(in, name, terminated)
 			continue
 		}
@@ -177,6 +181,7 @@ func Observe(in Input, terminated func(name string, c *runtime.Container) *v1.Co
 		case c.State == runtime.Exited && m.Ended == nil && m.Waiting != nil && m.Waiting.Reason == StartFailed:
 			m.Waiting, m.Retry = nil, time.Time{} // it was started late after all
 		}
+		m.check(c)
 		m.judge(in, name, terminated)
 	}
 }
@@ -211,7 +216,7 @@ func gone(now time.Time) *v1.ContainerStateTerminated {
 // in the next one, the others as their restart policy says.
 func SandboxReplaced(pod *v1.Pod, memory map[string]*Memory, old *runtime.Sandbox, now time.Time, terminated func(name string, c *runtime.Container) *v1.ContainerStateTerminated) {
 	for name, m := range memory {
-		m.Unsynced = m.Unsynced || m.Options.Restart != nil && !m.Interrupted && m.Fate != Stays
+		m.Unsynced = m.Unsynced || m.Options.Restart != nil && !m.Interrupted && m.Fate != Stays && (old == nil || !old.Running)
 		if c := Newest(old, name); c != nil && m.Ended == nil {
 			switch {
 			case c.State == runtime.Exited:

@@ -12,6 +12,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -27,6 +28,7 @@ const (
 	Warn          Kind = "run preStop"     // of a sidecar, whose turn to stop comes later
 	Stop          Kind = "stop container"  // preStop unless that has run, signal, kill
 	Resize        Kind = "resize container"
+	Freeze        Kind = "freeze container" // or thaw it, unless its order is pause
 	CancelStart   Kind = "cancel start"
 	CancelStop    Kind = "cancel stop" // the grace became shorter: stop again
 	Teardown      Kind = "tear down"   // sandbox and network; files too if Remove
@@ -36,12 +38,14 @@ const (
 type Action struct {
 	Kind      Kind
 	Container string
-	ID        string // Warn, Stop, Resize: the container's
+	ID        string // Warn, Stop, Resize, Freeze: the container's
 	Attempt   int    // Start
 	Grace     time.Duration
 	Why       string // Stop: for the event
 	Unhealthy bool   // Stop: because of [Health.Unhealthy]
 	Remove    bool   // Teardown: of a deleted pod, of which nothing remains
+	// Order is the verb of the user's order for which a Stop, Freeze or RemoveSandbox is done; empty: of none.
+	Order podoptions.Verb
 }
 
 // Halt says that the pod has to end. The zero value: it has to run.
@@ -69,6 +73,7 @@ type Task struct {
 	Kind  Kind
 	Grace time.Duration // Warn, Stop: what it was begun with
 	Since time.Time
+	Order string // the ID of the container's order when it began
 }
 
 // Input is one snapshot.

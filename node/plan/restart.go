@@ -71,6 +71,10 @@ func (m *Memory) judge(in Input, name string, terminated func(string, *runtime.C
 		if m.Fate == Stays { // its start only seemed to have failed
 			m.Fate = ""
 		}
+	case m.OwesStart():
+		m.Fate, m.Attempts, m.Backoff, m.Resuming, m.Resumed = Again, 0, 0, false, time.Time{}
+	case m.Order.Verb.Stops():
+		m.stay(in, name, terminated)
 	case m.Fate == Stays:
 		if !alive && (in.Now.Sub(m.judged) < withSandbox || end.ExitCode == killed && end.Reason != "OOMKilled") {
 			m.Resume()
@@ -78,14 +82,20 @@ func (m *Memory) judge(in Input, name string, terminated func(string, *runtime.C
 	case !alive || m.Interrupted || end.Reason == statusUnknown:
 		m.Resume()
 	case m.Fate == Again:
-	case m.retries(end, in.Now):
+	case in.Now.Sub(m.Signalled) > bySignal && m.retries(end, in.Now):
 		m.Fate, m.judged, m.Backoff = Again, in.Now, m.nextBackoff(end, in.Now)
 	default:
-		if m.Ended == nil { // it outlasts the engine's container
-			m.Ended = terminated(name, Newest(in.Sandbox, name))
-		}
-		m.Fate, m.judged, m.Waiting = Stays, in.Now, nil
+		m.stay(in, name, terminated)
+		m.judged = in.Now
 	}
+}
+
+// stay leaves a container ended.
+func (m *Memory) stay(in Input, name string, terminated func(string, *runtime.Container) *v1.ContainerStateTerminated) {
+	if m.Ended == nil { // it outlasts the engine's container
+		m.Ended = terminated(name, Newest(in.Sandbox, name))
+	}
+	m.Fate, m.Waiting = Stays, nil
 }
 
 // Interrupt notes that the end of the newest attempt is not its own doing, so that it starts again whatever its policy.
@@ -101,7 +111,7 @@ func (m *Memory) Resume() { m.Fate, m.Resuming, m.Attempts, m.Backoff = Again, t
 // Torn tells, once, that the attempt which was just created has to begin from its image: a power loss may have damaged
 // its writable layer, and it still ends early when what it needs has had hurryTime to come back.
 func (m *Memory) Torn(now time.Time) bool {
-	if !m.Unsynced || m.Resuming || m.Last == nil || now.Sub(m.Resumed).Abs() < hurryTime {
+	if !m.Unsynced || m.Resuming || m.OwesStart() || m.Last == nil || now.Sub(m.Resumed).Abs() < hurryTime {
 		return false
 	}
 	m.Unsynced = false

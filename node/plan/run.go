@@ -14,7 +14,7 @@ import (
 
 // run brings a wanted pod up and keeps it up.
 func (s *step) run() {
-	if s.reset() {
+	if s.renew() || s.reset() {
 		return
 	}
 	if s.finished() {
@@ -43,7 +43,9 @@ func (s *step) run() {
 		return
 	}
 	for i := range s.Pod.Spec.Containers {
-		s.keep(&s.Pod.Spec.Containers[i])
+		if c := &s.Pod.Spec.Containers[i]; !s.obey(c) {
+			s.keep(c)
+		}
 	}
 }
 
@@ -68,7 +70,9 @@ func (s *step) init() bool {
 			continue // done before; it may even have been cleaned away
 		}
 		if end := s.ended(c.Name); end == nil || end.ExitCode != 0 {
-			s.keep(c)
+			if s.Held == "" { // it may need what the containers depend on
+				s.keep(c)
+			}
 			return false
 		}
 	}

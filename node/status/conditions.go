@@ -30,14 +30,22 @@ func conditions(in Input, out *v1.PodStatus) {
 	states(in, out)
 }
 
-// states keeps a condition for each container that is checked, or stays ended.
+// states keeps a condition for each container that is checked, or stays ended, and one for each report.
 func states(in Input, out *v1.PodStatus) {
-	for _, c := range in.Pod.Spec.Containers {
-		kind := podoptions.StateCondition(c.Name)
-		if k := in.Containers[c.Name]; k.State != "" {
-			set(in, out, truth(kind, k.State == podoptions.Healthy, k.State, k.StateMessage))
+	keep := func(c v1.PodCondition, wanted bool) {
+		if wanted {
+			set(in, out, c)
 		} else {
-			out.Conditions = slices.DeleteFunc(out.Conditions, func(c v1.PodCondition) bool { return c.Type == kind })
+			out.Conditions = slices.DeleteFunc(out.Conditions, func(old v1.PodCondition) bool { return old.Type == c.Type })
+		}
+	}
+	for _, c := range in.Pod.Spec.Containers {
+		k := in.Containers[c.Name]
+		keep(truth(podoptions.StateCondition(c.Name), k.State == podoptions.Healthy, k.State, k.StateMessage), k.State != "")
+		if k.Report == (podoptions.Report{}) {
+			keep(v1.PodCondition{Type: podoptions.ReportCondition(c.Name)}, false)
+		} else {
+			keep(truth(podoptions.ReportCondition(c.Name), true, "Reported", k.Report.String()), true)
 		}
 	}
 }
@@ -76,11 +84,13 @@ func containersReady(in Input, out *v1.PodStatus) v1.PodCondition {
 			open = append(open, s.Name)
 		}
 	}
-	// One that has done its work does not keep the others from serving.
+	// One that has done its work, or that a user has stopped, does not keep the others from serving.
 	serving := slices.ContainsFunc(out.ContainerStatuses, func(s v1.ContainerStatus) bool { return s.Ready })
 	for _, s := range out.ContainerStatuses {
 		k := in.Containers[s.Name]
-		if done := k.State == podoptions.Exited && k.Ended != nil && k.Ended.ExitCode == 0; !s.Ready && !(done && serving) {
+		done := k.State == podoptions.Exited && k.Ended != nil && k.Ended.ExitCode == 0
+		order := podoptions.OrderOf(in.Pod, s.Name)
+		if excused := done || order.Verb.Halts() || order.ID != k.Report.Order; !s.Ready && !(excused && serving) {
 			open = append(open, s.Name)
 		}
 	}

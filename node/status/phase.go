@@ -5,6 +5,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Phase sums the containers up as kubelet's getPhase does: Pending until every
@@ -43,6 +44,8 @@ func Phase(in Input, inits, mains []v1.ContainerStatus) v1.PodPhase {
 		switch {
 		case s.State.Running != nil:
 			running++
+		case end == nil && !in.Ended && podoptions.OrderOf(pod, c.Name).Verb.Halts() && pod.Spec.RestartPolicy == v1.RestartPolicyAlways:
+			ended++ // it does not keep the others Pending
 		case end == nil:
 			waiting++
 		default:

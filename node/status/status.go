@@ -13,6 +13,7 @@ import (
 	v1qos "k8s.io/kubernetes/pkg/apis/core/v1/helper/qos"
 
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -31,6 +32,7 @@ type Container struct {
 	Sized    bool                         // it runs with the resources that the pod names now
 	// State and StateMessage are the reason and the message of its [podoptions.StateCondition]; empty: it has none.
 	State, StateMessage string
+	Report              podoptions.Report
 }
 
 // Input is what a pod's status is made from.

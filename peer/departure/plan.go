@@ -18,6 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -74,6 +75,8 @@ func bound(pod *v1.Pod) error {
 		return errors.New("it belongs to this machine")
 	case pod.Annotations[volume.FailoverAnnotation] == volume.FailoverWait:
 		return errors.New("it is annotated to wait for this machine")
+	case podoptions.Stopped(pod) && len(claimref.All(pod, "")) == 0: // with one, it would hold up the others that use it
+		return errors.New("it is stopped")
 	}
 	first := slices.IndexFunc(pod.Spec.Tolerations, func(t v1.Toleration) bool {
 		return (t.Key == "" || t.Key == v1.TaintNodeUnreachable) && (t.Effect == "" || t.Effect == v1.TaintEffectNoExecute)

@@ -68,6 +68,7 @@ func (rt *Routes) compose(r *http.Request) (none errand.Outcome, _ error) {
 			return none, caller.Errorf(http.StatusForbidden, "only an administrator may pull images for the peers: ask one")
 		}
 	case errand.Start, errand.Stop, errand.Restart:
+		right = authorizationv1.ResourceAttributes{Namespace: e.Namespace, Resource: "pods", Subresource: e.Verb, Verb: "create"}
 	default:
 		return none, caller.Errorf(http.StatusNotFound,
 			"a Compose project has no verb %q: ask for preview, up, update, down, delete, start, stop or restart", e.Verb)

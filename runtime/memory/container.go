@@ -118,7 +118,7 @@ func (m *Machine) end(c *container, run *run, code int, oom bool) {
 	run.kill()
 	run.stdin.CloseWithError(io.EOF)
 	c.state.State, c.state.PID, c.state.Finished = runtime.Exited, 0, time.Now()
-	c.state.ExitCode, c.state.OOMKilled = code, oom
+	c.state.ExitCode, c.state.OOMKilled, c.state.Paused = code, oom, false
 	c.out.close()
 	close(run.done)
 	m.publish(c.sandbox, runtime.ContainerDied, c.state.ID)

@@ -204,7 +204,7 @@ func containerState(c entities.ListContainer) runtime.Container {
 	}
 	switch out.State {
 	case runtime.Running:
-		out.PID = c.Pid
+		out.PID, out.Paused = c.Pid, c.State == define.ContainerStatePaused.String()
 	case runtime.Exited:
 		out.Finished = atSecond(c.ExitedAt)
 		out.ExitCode = int(c.ExitCode)

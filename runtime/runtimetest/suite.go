@@ -49,6 +49,7 @@ func Run(t *testing.T, s Subject) {
 		"Idempotent":       testIdempotent,
 		"ExitCode":         testExitCode,
 		"StopGrace":        testStopGrace,
+		"Controls":         testControls,
 		"DeadSandbox":      testDeadSandbox,
 		"Adopt":            testAdopt,
 		"Owners":           testOwners,

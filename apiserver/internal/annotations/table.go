@@ -6,6 +6,7 @@ package annotations
 import (
 	"slices"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -80,6 +81,9 @@ func userKeys() []key {
 		annotation("rookery.io/image-updates", "Deployment", "StatefulSet", "DaemonSet"),
 		annotation("rookery.io/keep-image", "Pod").oneOf("true", "false"),
 		annotation("rookery.io/options", "Pod"),
+		annotation(podoptions.AutoRemoveAnnotation, "Pod").oneOf("true", "false"),
+		annotation(podoptions.StopTimeoutAnnotation, "Pod"),
+		label("rookery.io/aggregate-to-operator", "ClusterRole").oneOf("true"),
 		annotation("rookery.io/failover", claim, "Pod"),
 		annotation("rookery.io/max-lag", claim),
 		annotation("rookery.io/keep-deleted", claim),
@@ -118,6 +122,9 @@ func managedKeys() []key {
 		annotation("rookery.io/reloaded", "Pod"),
 		annotation("rookery.io/replaces", "Pod"),
 		annotation("rookery.io/resumes", "Pod"),
+		annotation(replica.NumberAnnotation, "Pod"),
+		annotation(replica.LineageAnnotation, "Pod"),
+		annotation(replica.FirstAnnotation, "Deployment").copied("ReplicaSet"),
 		annotation("rookery.io/keep-layers", "Deployment", "DaemonSet", "Pod").copied("ReplicaSet", "ControllerRevision"),
 		annotation("rookery.io/image-digests", "Pod"),
 		annotation("rookery.io/definition-serial", "CustomResourceDefinition"),

@@ -9,6 +9,7 @@ import (
 	"github.com/agext/levenshtein"
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/suggest"
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -35,7 +36,14 @@ func (m Metadata) warnings(field Field, keys, before map[string]string, check Ch
 		if was, had := before[name]; had && was == keys[name] || !meantForUs(name) || m.ignores(name) {
 			continue
 		}
-		if field == Label && strings.HasPrefix(name, podoptions.NetworkLabel) { // users choose these names
+		// Users choose the names of networks and containers.
+		if field == Label && (strings.HasPrefix(name, podoptions.NetworkLabel) || strings.Contains(name, replica.HaltedDomain)) {
+			continue
+		}
+		if field == Annotation && strings.HasPrefix(name, podoptions.OrderPrefix) {
+			if _, err := podoptions.ParseOrder(keys[name]); err != nil {
+				all = append(all, fmt.Sprintf("%s.%ss[%s] has no effect: %v", m.Path, field, name, err))
+			}
 			continue
 		}
 		if why := m.problem(field, name); why != "" {

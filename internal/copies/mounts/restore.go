@@ -23,6 +23,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/internal/volume/fileops"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -128,6 +129,9 @@ func (s *Server) replace(ctx context.Context, pv *v1.PersistentVolume, r fileops
 func (s *Server) isBound(ctx context.Context, r fileops.Request, version fileops.File) (bool, error) {
 	pods, err := claims.Pods(ctx, s.cfg.Client, r.Namespace, r.Name)
 	for _, pod := range pods {
+		if podoptions.Stopped(&pod) && podoptions.Done(&pod) {
+			continue
+		}
 		for _, sub := range subPaths(&pod, r.Namespace+"/"+r.Name) {
 			if sub == r.Path && version.Kind == fileops.Regular {
 				return true, nil

@@ -16,6 +16,8 @@ const (
 	SocketProgram     = "/docker-socket"
 	SocketRole        = "rookery:docker-socket"
 	SocketRestartRole = "rookery:docker-socket-restart"
+	// OperatorRole is the ClusterRole that users know as operator. A site may have one of its own with that name.
+	OperatorRole = "rookery:operator"
 )
 
 // FileTools is the name of cmd/filetools in an exec with options. The peer provides it, not the image.

@@ -163,9 +163,10 @@ func (p Patience) ofEnd(pod *corev1.Pod, c corev1.ContainerStatus) Verdict {
 	if end == nil && backsOff { // the end is not on record
 		end = &corev1.ContainerStateTerminated{ExitCode: -1}
 	}
-	stays := podoptions.StateOf(pod, c.Name).Stays
+	state := podoptions.StateOf(pod, c.Name)
+	stays := state.Stays
 	isInit := slices.ContainsFunc(pod.Spec.InitContainers, func(init corev1.Container) bool { return init.Name == c.Name })
-	if end == nil || c.State.Terminated != nil && end.ExitCode == 0 && (stays || isInit) ||
+	if end == nil || state.Stopped || state.Pending != "" || c.State.Terminated != nil && end.ExitCode == 0 && (stays || isInit) ||
 		running != nil && (p.Now.IsZero() || p.Now.Sub(running.StartedAt.Time) > Settling) {
 		return Verdict{}
 	}
@@ -217,4 +218,16 @@ func UnreadySince(pod *corev1.Pod) time.Time {
 		}
 	}
 	return pod.CreationTimestamp.Time
+}
+
+// StartError is the runtime's message if a container's process could not be started, as for a command that is not there.
+func StartError(pod *corev1.Pod, container string) string {
+	for _, status := range pod.Status.ContainerStatuses {
+		end := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
+		if status.Name == container && status.State.Running == nil && end != nil &&
+			(end.Reason == "StartError" || end.Reason == "ContainerCannotRun") {
+			return end.Message
+		}
+	}
+	return ""
 }

@@ -62,9 +62,12 @@ type End struct {
 	Finished time.Time `json:"finished,omitzero"`
 }
 
-// HasRun tells whether a container was ever started in its pod.
+// HasRun tells whether a container was ever started in its pod. An end without an ID was in the pod before it.
 func HasRun(s v1.ContainerStatus) bool {
-	return s.State.Running != nil || s.State.Terminated != nil || s.LastTerminationState.Terminated != nil
+	ran := func(end *v1.ContainerStateTerminated) bool {
+		return end != nil && (end.ContainerID != "" || s.RestartCount > 0 || s.ContainerID != "")
+	}
+	return s.State.Running != nil || ran(s.State.Terminated) || ran(s.LastTerminationState.Terminated)
 }
 
 // Inherits tells whether a pod may get the layers that its workload lists. After a failover they are outdated.

@@ -29,7 +29,7 @@ func (a asked) planGrant(name string, role accountwire.Role) (p plan, _ error) {
 	if err := a.roles.grant(a.Context(), name, role, metav1.DryRunAll); err != nil {
 		return p, err
 	}
-	granted, err := a.roles.ClusterRoles().Get(a.Context(), role.Name, metav1.GetOptions{})
+	granted, err := a.roles.clusterRole(a.Context(), role.Name)
 	if err != nil || !confinement.Rules(granted.Rules).RunPods() || role == (accountwire.Role{Name: "cluster-admin"}) {
 		return p, err
 	}

@@ -11,6 +11,7 @@ import (
 	rbacclient "k8s.io/client-go/kubernetes/typed/rbac/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/apiserver/accounts"
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 	"github.com/rundigitalplatform/rookery/internal/wire/accountwire"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
@@ -25,7 +26,22 @@ func is(name string) func(rbacv1.Subject) bool {
 func binds(b rbacv1.RoleBinding, name string) bool { return slices.ContainsFunc(b.Subjects, is(name)) }
 
 func roleOf(b rbacv1.RoleBinding) accountwire.Role {
+	if b.RoleRef.Name == carried.OperatorRole {
+		return accountwire.Role{Name: operator, Namespace: b.Namespace}
+	}
 	return accountwire.Role{Name: b.RoleRef.Name, Namespace: b.Namespace}
+}
+
+// operator is what users call [carried.OperatorRole], unless the site has a ClusterRole of that name.
+const operator = "operator"
+
+// clusterRole returns the one that a user means by a name.
+func (r roles) clusterRole(ctx context.Context, name string) (*rbacv1.ClusterRole, error) {
+	found, err := r.ClusterRoles().Get(ctx, name, metav1.GetOptions{})
+	if name == operator && apierrors.IsNotFound(err) {
+		return r.ClusterRoles().Get(ctx, carried.OperatorRole, metav1.GetOptions{})
+	}
+	return found, err
 }
 
 func (r roles) bindings(ctx context.Context) (all []rbacv1.RoleBinding, _ error) {
@@ -45,15 +61,16 @@ func (r roles) bindings(ctx context.Context) (all []rbacv1.RoleBinding, _ error)
 
 // grant binds a ClusterRole to a user who does not have it there yet.
 func (r roles) grant(ctx context.Context, name string, role accountwire.Role, dryRun ...string) error {
-	if _, err := r.ClusterRoles().Get(ctx, role.Name, metav1.GetOptions{}); role.Name == "" || apierrors.IsNotFound(err) {
-		return caller.BadRequest("there is no ClusterRole %q: the usual ones are view, edit, admin and cluster-admin", role.Name)
+	granted, err := r.clusterRole(ctx, role.Name)
+	if role.Name == "" || apierrors.IsNotFound(err) {
+		return caller.BadRequest("there is no ClusterRole %q: the usual ones are view, operator, edit, admin and cluster-admin", role.Name)
 	} else if err != nil {
 		return fmt.Errorf("get role: %w", err)
 	}
 	b := rbacv1.RoleBinding{
 		ObjectMeta: metav1.ObjectMeta{GenerateName: accounts.Prefix + name + "-", Namespace: role.Namespace},
 		Subjects:   []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: accounts.Prefix + name}},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role.Name},
+		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: granted.Name},
 	}
 	same := func(o rbacv1.RoleBinding) bool {
 		return binds(o, name) && o.Namespace == b.Namespace && o.RoleRef == b.RoleRef

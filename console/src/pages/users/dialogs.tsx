@@ -116,7 +116,8 @@ function useNewPassword() {
 }
 
 const roles = [
-  ["view", "view: look, but not at Secrets"], ["edit", "edit: deploy and change"], ["admin", "admin: edit, and bind roles"],
+  ["view", "view: look, but not at Secrets"], ["operator", "operator: look, start, stop and restart"],
+  ["edit", "edit: deploy and change"], ["admin", "admin: edit, and bind roles"],
   [administrator.name, "administrator of the whole site"],
 ] as const;
 

@@ -1,0 +1,201 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	typedapps "k8s.io/client-go/kubernetes/typed/apps/v1"
+	appslisters "k8s.io/client-go/listers/apps/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/kubernetes/pkg/controller/deployment/util"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
+	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/workloads"
+)
+
+// numbering gives the new pods with options of ReplicaSets and DaemonSets their identity: see package replica. It may be
+// used concurrently.
+type numbering struct {
+	pods        corelisters.PodLister
+	sets        appslisters.ReplicaSetLister
+	deployments appslisters.DeploymentLister
+	apps        typedapps.AppsV1Interface
+
+	mu sync.Mutex
+	// issued are the numbers of pods that the cache does not have yet, and since when.
+	issued map[issue]time.Time
+}
+
+type issue struct {
+	owner  types.UID
+	number int
+}
+
+// issueTime is how long a number is kept for a pod that has not been seen, as after a watch was cut.
+const issueTime = time.Minute
+
+// withNumbers returns a client for the controller of ReplicaSets or DaemonSets.
+func withNumbers(e *env, client kubernetes.Interface) (kubernetes.Interface, error) {
+	n := &numbering{
+		pods: corelisters.NewPodLister(allPodsOf(e).GetIndexer()), sets: e.Apps().V1().ReplicaSets().Lister(),
+		deployments: e.Apps().V1().Deployments().Lister(), apps: e.client.AppsV1(), issued: map[issue]time.Time{},
+	}
+	if _, err := allPodsOf(e).AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(obj any) {
+		if pod, is := obj.(*corev1.Pod); is && replica.Number(pod) != 0 {
+			n.forget(pod)
+		}
+	}}); err != nil {
+		return nil, fmt.Errorf("watch pods: %w", err)
+	}
+	return podHooks{create: n.create, delete: n.delete}.around(client), nil
+}
+
+func (n *numbering) create(ctx context.Context, pods namespacedPods, pod *corev1.Pod, o metav1.CreateOptions) (*corev1.Pod, error) {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	if owner == nil || pod.Annotations[podoptions.Annotation] == "" {
+		return pods.Create(ctx, pod, o)
+	}
+	workload, err := n.workloadOf(ctx, pods.namespace, pod)
+	if err != nil {
+		return nil, err
+	}
+	pod = pod.DeepCopy()
+	replica.Become(pod, workload, n.take(pods.namespace, owner.UID, replica.Number(pod)))
+	created, err := pods.Create(ctx, pod, o)
+	if err != nil {
+		n.forget(pod)
+	}
+	return created, err
+}
+
+// workloadOf reads the Deployment or DaemonSet of a pod. A cache might not know yet that a user has started a replica.
+func (n *numbering) workloadOf(ctx context.Context, namespace string, pod *corev1.Pod) (workload metav1.Object, err error) {
+	switch kind, name := workloads.Of(pod); kind {
+	case "Deployment":
+		workload, err = n.apps.Deployments(namespace).Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
+	case "DaemonSet":
+		workload, err = n.apps.DaemonSets(namespace).Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
+	}
+	if workload == nil || apierrors.IsNotFound(err) {
+		return &metav1.ObjectMeta{}, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("read the workload of a new pod: %w", err)
+	}
+	return workload, nil
+}
+
+// take returns the number that a new pod wants if that is free, else the lowest that is.
+func (n *numbering) take(namespace string, owner types.UID, wanted int) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	taken := map[int]bool{0: true}
+	for _, r := range n.replicasOf(namespace, owner) {
+		taken[r.Number] = true
+	}
+	maps.DeleteFunc(n.issued, func(_ issue, at time.Time) bool { return time.Since(at) > issueTime })
+	for i := range n.issued {
+		taken[i.number] = taken[i.number] || i.owner == owner
+	}
+	if taken[wanted] {
+		wanted = replica.Free(taken)
+	}
+	n.issued[issue{owner, wanted}] = time.Now()
+	return wanted
+}
+
+func (n *numbering) forget(pod *corev1.Pod) {
+	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		delete(n.issued, issue{owner.UID, replica.Number(pod)})
+	}
+}
+
+// replicasOf returns those that a controller counts.
+func (n *numbering) replicasOf(namespace string, owner types.UID) []replica.Replica {
+	pods, _ := n.pods.Pods(namespace).List(labels.Everything()) // a cache cannot fail
+	return replica.Of(slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
+		its := metav1.GetControllerOfNoCopy(pod)
+		return its == nil || its.UID != owner || !replica.Live(pod)
+	}))
+}
+
+// delete has a Deployment that is scaled down lose its highest numbers, as under Docker, whichever pod its ReplicaSet
+// has chosen. Only a pod that has not started goes first, as does any in an update.
+func (n *numbering) delete(ctx context.Context, pods namespacedPods, name string, o metav1.DeleteOptions) error {
+	chosen, err := n.pods.Pods(pods.namespace).Get(name)
+	if err != nil || replica.Number(chosen) == 0 {
+		return pods.Delete(ctx, name, o)
+	}
+	deployment, set := n.scaledDown(chosen)
+	if deployment == nil {
+		return pods.Delete(ctx, name, o)
+	}
+	all := n.replicasOf(pods.namespace, set.UID)
+	surplus := all[min(len(all), int(*set.Spec.Replicas)):]
+	isChosen := func(r replica.Replica) bool { return r.Pod.UID == chosen.UID }
+	if chosen.Status.Phase != corev1.PodRunning || slices.ContainsFunc(surplus, isChosen) || slices.ContainsFunc(all, choosesItself) {
+		surplus = []replica.Replica{{Pod: chosen, Number: replica.Number(chosen)}}
+	}
+	for _, r := range surplus {
+		if err := n.release(ctx, deployment, r.Number); err != nil {
+			return err
+		}
+		if err := pods.Delete(ctx, r.Pod.Name, o); isChosen(r) || err != nil && !apierrors.IsNotFound(err) {
+			return err
+		}
+	}
+	return apierrors.NewNotFound(corev1.Resource("pods"), name) // so the controller does not wait for that one to go
+}
+
+// choosesItself tells whether something else than its number says if a replica is the next to go.
+func choosesItself(r replica.Replica) bool {
+	return r.Outgoing || r.Pod.Annotations[corev1.PodDeletionCost] != "" || r.Pod.Status.Phase == corev1.PodPending
+}
+
+// scaledDown returns the Deployment and the ReplicaSet of a pod if it has their present template, or nil.
+func (n *numbering) scaledDown(pod *corev1.Pod) (*appsv1.Deployment, *appsv1.ReplicaSet) {
+	kind, name := workloads.Of(pod)
+	if kind != "Deployment" {
+		return nil, nil
+	}
+	deployment, err1 := n.deployments.Deployments(pod.Namespace).Get(name)
+	set, err2 := n.sets.ReplicaSets(pod.Namespace).Get(metav1.GetControllerOfNoCopy(pod).Name)
+	if err1 != nil || err2 != nil || util.FindNewReplicaSet(deployment, []*appsv1.ReplicaSet{set}) == nil {
+		return nil, nil
+	}
+	return deployment, set
+}
+
+// release forgets that a user has halted a replica, so that the next with its number runs.
+func (n *numbering) release(ctx context.Context, deployment *appsv1.Deployment, number int) error {
+	gone := map[string]any{}
+	for label, of := range replica.Halted(deployment) {
+		if of == number {
+			gone[label] = nil
+		}
+	}
+	if len(gone) == 0 {
+		return nil
+	}
+	patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"labels": gone}}) // strings always encode
+	_, err := n.apps.Deployments(deployment.Namespace).Patch(ctx, deployment.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("forget replica %d of Deployment %s: %w", number, deployment.Name, err)
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package podoptions
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+)
+
+const reportPrefix = "report.rookery.io/"
+
+// ReportCondition is the type of the pod condition whose message is a container's [Report], as JSON. There is none
+// while that is the zero value.
+func ReportCondition(container string) v1.PodConditionType {
+	return v1.PodConditionType(reportPrefix + container)
+}
+
+// Report is what a peer tells of a container's orders and hooks.
+type Report struct {
+	// Order is the ID of the last order, once it is carried out.
+	Order string `json:"order,omitempty"`
+	// Paused says that the container is frozen, or is not started because it would be.
+	Paused bool `json:"paused,omitempty"`
+	// PostStart is of the present run, and PreStop of the last order.
+	PostStart HookResult `json:"postStart,omitzero"`
+	PreStop   HookResult `json:"preStop,omitzero"`
+}
+
+// HookResult is how the hooks of one kind have ended. The zero value: in silence, or they have not run.
+type HookResult struct {
+	// ExitCode is that of the hook that failed. Error says why one could not be run.
+	ExitCode int    `json:"exitCode,omitempty"`
+	Error    string `json:"error,omitempty"`
+	// Output is the start of what they have written.
+	Output string `json:"output,omitempty"`
+}
+
+// Err is nil unless a hook has failed. Its text follows the name of a service.
+func (h HookResult) Err() error {
+	switch output := strings.TrimSpace(h.Output); {
+	case h.Error != "":
+		return fmt.Errorf("hook could not be run: %s", h.Error)
+	case h.ExitCode != 0 && output != "":
+		return fmt.Errorf("hook exited with status %d: %s", h.ExitCode, output)
+	case h.ExitCode != 0:
+		return fmt.Errorf("hook exited with status %d", h.ExitCode)
+	}
+	return nil
+}
+
+// String is the message of the report's condition.
+func (r Report) String() string {
+	text, _ := json.Marshal(r) // strings and numbers always encode
+	return string(text)
+}
+
+// ReportOf returns the report on a container; the zero value if its peer has made none.
+func ReportOf(pod *v1.Pod, container string) (r Report) {
+	for _, c := range pod.Status.Conditions {
+		if c.Type == ReportCondition(container) && json.Unmarshal([]byte(c.Message), &r) != nil {
+			return Report{} // somebody else has written it, and the peer will again
+		}
+	}
+	return r
+}
