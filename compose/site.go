@@ -53,6 +53,9 @@ type Site struct {
 	// Claims are those that the project's namespace has, by name; nil: that is not known. Data stays in the claim that
 	// has it, however the files have been edited since.
 	Claims map[string]*v1.PersistentVolumeClaim
+	// Several says by the name of a Deployment whether its template is one for several replicas, or for a single one. One
+	// that is missing gets what suits its number. Another template would replace its containers.
+	Several map[string]bool
 	// PodSecurity is the label pod-security.kubernetes.io/enforce of the project's namespace, if that exists.
 	PodSecurity string
 	// RawSockets: the namespace allows them in spite of that level.
@@ -80,3 +83,6 @@ type Image struct {
 	// Login is the key of [Site.Logins] that its pods need; empty: none.
 	Login string `json:"login,omitempty"`
 }
+
+// SeveralAnnotation is on a Deployment whose template is for several replicas, while it has one at most.
+const SeveralAnnotation = "compose.rookery.io/several"

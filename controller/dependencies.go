@@ -26,6 +26,8 @@ const (
 	resumeWait = time.Minute
 	// crashes is after how many restarts a container that fails again counts as failed.
 	crashes = 5
+	// settling is how long a container without any check has to run to count as healthy. The API drops a second of it.
+	settling = 2 * time.Second
 	// stopped is why a dependency is dismissed that a user has stopped.
 	stopped = "it is stopped"
 )
@@ -226,7 +228,7 @@ func (s dependencies) ofPods(d podoptions.Dependency, oneWillDo bool, current fu
 		case node != "" && s.members[node].Liveness != Alive || disrupted(pod) || unschedulable(pod):
 			count[missing]++
 		default:
-			is, reason := ofContainer(d, pod)
+			is, reason := ofContainer(d, pod, s.now)
 			count[is]++
 			why = max(why, reason) // the same in any order of the pods
 		}
@@ -249,7 +251,7 @@ func unschedulable(pod *corev1.Pod) bool {
 	return c != nil && c.Reason == corev1.PodReasonUnschedulable
 }
 
-func ofContainer(d podoptions.Dependency, pod *corev1.Pod) (standing, string) {
+func ofContainer(d podoptions.Dependency, pod *corev1.Pod, now time.Time) (standing, string) {
 	i := slices.IndexFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == d.Container })
 	if i < 0 {
 		if len(pod.Status.ContainerStatuses) > 0 {
@@ -260,6 +262,8 @@ func ofContainer(d podoptions.Dependency, pod *corev1.Pod) (standing, string) {
 	status, state := pod.Status.ContainerStatuses[i], podoptions.StateOf(pod, d.Container)
 	switch {
 	case state.Pending.Starts():
+		return pending, ""
+	case d.Condition == podoptions.WhenHealthy && status.Ready && isUnchecked(pod, d.Container) && now.Sub(state.Since).Abs() < settling:
 		return pending, ""
 	case status.State.Waiting != nil && status.State.Waiting.Reason == "ContainerCreating":
 		return pending, "" // its last end was with its machine, and it waits for dependencies of its own
@@ -275,6 +279,13 @@ func ofContainer(d podoptions.Dependency, pod *corev1.Pod) (standing, string) {
 		return faulted, fmt.Sprintf("it keeps exiting with %d", state.ExitCode)
 	}
 	return pending, ""
+}
+
+// isUnchecked tells whether a container is ready as soon as it runs.
+func isUnchecked(pod *corev1.Pod, name string) bool {
+	return podoptions.StateOf(pod, name).Health == "" && slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+		return c.Name == name && c.ReadinessProbe == nil && c.StartupProbe == nil
+	})
 }
 
 // disrupted tells whether a pod is about to be ended for a reason that is not its own.

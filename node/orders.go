@@ -29,6 +29,9 @@ func (w *worker) takeOrders() {
 		// A daemon that has lost the pod's state must not start a container a second time.
 		m.Obeyed = order.ID != "" && podoptions.ReportOf(w.pod, c.Name).Order == order.ID
 		w.setup.retryAt = time.Time{}
+		for _, init := range w.pod.Spec.InitContainers { // it may be what the container waits for
+			w.memory[init.Name].Backoff = 0
+		}
 	}
 	if t := w.busy[""]; t != nil && t.Kind == plan.SetupVolumes && plan.Parked(w.pod, w.memory) {
 		t.cancel() // a volume may be on a peer that is away

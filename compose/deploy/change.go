@@ -98,7 +98,7 @@ func settle(changes []*change, recreate func(*workload) bool) error {
 			continue
 		}
 		// A changed template is not enough: pods of an earlier one may still run, as after a rollback.
-		if recreate(c.planned) || !c.newPods && c.running.hasPartlyEnded() {
+		if recreate(c.planned) {
 			c.action, c.newPods = update, true
 			if err := unstructured.SetNestedField(c.want.Object, now(), restartedPath()...); err != nil {
 				return err
@@ -113,7 +113,13 @@ func settle(changes []*change, recreate func(*workload) bool) error {
 		awaited := slices.ContainsFunc(changes, func(other *change) bool {
 			return other.newPods && other.planned.dependsOn(c.planned)
 		})
-		if c.running.view.Failure != "" || c.running.stopped || recreate(c.planned) || awaited && c.running.finished {
+		again := c.running.view.Failure != "" || c.running.stopped || awaited && c.running.finished
+		if again && !c.newPods && !recreate(c.planned) {
+			if err := inheritLineage(c.want, c.running); err != nil {
+				return err
+			}
+		}
+		if again || recreate(c.planned) {
 			c.action, c.newPods = replace, true
 		}
 	}

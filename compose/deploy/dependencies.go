@@ -13,19 +13,22 @@ import (
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
-// checkDependencies fails if a container waits for one that has failed. The cluster does the waiting itself.
+// checkDependencies fails if a container depends on one that has failed. The cluster has those wait that have not
+// started. As in Docker Compose, the verb also waits for the dependencies of those that run.
 func (t *starter) checkDependencies(ctx context.Context, s *snapshot, w *workload) error {
 	free := true // of those that are started with it
-	for _, c := range filter(w.currentContainers(), func(c Container) bool { return c.State == Created }) {
-		m := w.Services[slices.IndexFunc(w.Services, func(m member) bool { return m.Service == c.Service })]
+	for _, m := range filter(w.Services, func(m member) bool { return t.starts(Container{Service: m.Service}) }) {
 		for service, d := range m.DependsOn {
 			other := s.running(service)
-			if other == nil || t.alone && !slices.Contains(t.keys, other.key()) {
+			if other == nil || w.view.Wanted == 0 || !slices.Contains(t.keys, other.key()) && (t.alone || !w.waits()) {
 				continue
 			}
 			met, err := other.meets(service, d.Condition)
-			if err != nil && !d.Optional && (podoptions.Gated(&c.pod.Spec) || other == w) {
+			if err != nil && !d.Optional {
 				return fmt.Errorf("dependency failed to start: %w", err)
+			}
+			if !met && err == nil && d.Condition != composetypes.ServiceConditionStarted && !other.stopped {
+				t.pending = append(t.pending, other.firstName())
 			}
 			free = free && (met || err != nil || other == w)
 		}
@@ -42,6 +45,11 @@ func (t *starter) checkDependencies(ctx context.Context, s *snapshot, w *workloa
 	return nil
 }
 
+// waits tells whether a container of the workload has yet to start.
+func (w *workload) waits() bool {
+	return slices.ContainsFunc(w.currentContainers(), func(c Container) bool { return c.State == Created || c.pending })
+}
+
 // meets tells whether one of the workload's services has reached a condition of depends_on, or fails if it never will.
 func (w *workload) meets(service, condition string) (bool, error) {
 	if w.kind == kindJob && condition == composetypes.ServiceConditionCompletedSuccessfully {
@@ -52,6 +60,9 @@ func (w *workload) meets(service, condition string) (bool, error) {
 	}
 	met := len(w.current) >= int(w.view.Wanted)
 	for _, c := range filter(w.currentContainers(), func(c Container) bool { return c.Service == service }) {
+		if c.pending {
+			return false, nil
+		}
 		switch condition {
 		case composetypes.ServiceConditionHealthy:
 			if err := c.failure(); err != nil {

@@ -1,15 +1,19 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // DownOptions are the flags of `down`.
@@ -22,13 +26,13 @@ type DownOptions struct {
 	RemoveOrphans bool
 	// Volumes deletes the claims of named and anonymous volumes.
 	Volumes bool
-	// Grace shortens the seconds that containers have to stop.
+	// Grace, if not nil, is the seconds that containers have to stop.
 	Grace *int64
 }
 
 // Down stops and removes a project's containers and all that they need, and returns when they are gone. It keeps the
-// namespace, and the claims unless Volumes is set.
-func (p *Project) Down(ctx context.Context, o DownOptions) error {
+// namespace, and the claims unless Volumes is set. A hook that fails holds nothing up, and is the error.
+func (p *Project) Down(ctx context.Context, o DownOptions) (err error) {
 	live, err := p.list(ctx, allKinds()...)
 	if err != nil {
 		return err
@@ -46,9 +50,11 @@ func (p *Project) Down(ctx context.Context, o DownOptions) error {
 	if _, err := p.rememberHomes(ctx, s); err != nil {
 		return err
 	}
-	if err := p.remove(ctx, leaving, o.Grace); err != nil {
+	hooks, err := p.stopAndRemove(ctx, leaving, o.Grace)
+	if err != nil {
 		return err
 	}
+	defer func() { err = cmp.Or(err, hooks) }()
 	if err := p.sweep(ctx, live, staying); err != nil {
 		return err
 	}
@@ -121,22 +127,36 @@ func (p *Project) warnOfStaying(staying []*workload, model *types.Project) {
 	}
 }
 
-// remove stops workloads, and deletes them with what is left of their pods.
+// remove stops workloads, and deletes them with their pods. It only warns of a hook that fails.
 func (p *Project) remove(ctx context.Context, all []*workload, grace *int64) error {
+	hooks, err := p.stopAndRemove(ctx, all, grace)
+	if hooks != nil {
+		p.warn("", "%v", hooks)
+	}
+	return err
+}
+
+// stopAndRemove is [Project.remove] that returns the failures of hooks.
+func (p *Project) stopAndRemove(ctx context.Context, all []*workload, grace *int64) (hooks, _ error) {
 	if len(all) == 0 {
-		return nil
+		return nil, nil
 	}
-	if err := p.stop(ctx, all, grace); err != nil {
-		return err
+	hooks, err := p.stop(ctx, unitsOf(filter(all, (*workload).isActive)), podoptions.VerbStop, grace)
+	if err == nil || errors.Is(err, errTooOld) || apierrors.IsForbidden(err) { // the deletion stops them too
+		err = p.discard(ctx, all)
 	}
+	if err == nil {
+		p.announce(all, "Removed")
+	}
+	return hooks, err
+}
+
+// discard deletes workloads, and returns when their pods are gone.
+func (p *Project) discard(ctx context.Context, all []*workload) error {
 	if err := each(all, func(_ int, w *workload) error { return p.delete(ctx, w.kind, w, nil) }); err != nil {
 		return err
 	}
-	if err := p.collect(ctx); err != nil {
-		return err
-	}
-	p.announce(all, "Removed")
-	return nil
+	return p.collect(ctx)
 }
 
 // collect deletes the ReplicaSets and pods whose owners are gone, and waits until they are. The garbage collector would

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -144,28 +143,4 @@ func (p *Project) stream(ctx context.Context, pod, verb string, streams Streams,
 		return err
 	}
 	return either.StreamWithContext(ctx, streams)
-}
-
-// Kill sends a signal, such as SIGHUP or 1, to the containers of these services, or of all. The API has no way to send
-// one: SIGKILL is a [Project.Stop] of a second, and any other is sent by the container's own shell.
-func (p *Project) Kill(ctx context.Context, services []string, signal string) error {
-	signal = strings.TrimPrefix(strings.ToUpper(signal), "SIG")
-	if slices.Contains([]string{"KILL", "9"}, signal) {
-		return p.Stop(ctx, services, new(int64))
-	}
-	all, err := p.Containers(ctx, services)
-	if err != nil {
-		return err
-	}
-	return each(filter(all, func(c Container) bool { return c.State == Running }), func(_ int, c Container) error {
-		if spec := c.pod.Spec; spec.HostPID || spec.ShareProcessNamespace != nil && *spec.ShareProcessNamespace {
-			return fmt.Errorf("container %s shares its PID namespace, so process 1 is not its own: send the signal with "+
-				"`rookery compose exec %s kill`", c.Name, c.Service)
-		}
-		if err := p.shell(ctx, c, podoptions.Exec{}, `kill "-$1" 1`, signal); err != nil {
-			return err
-		}
-		p.progress("Container", c.Name, "Killed")
-		return nil
-	})
 }

@@ -12,6 +12,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 )
 
 // LogOptions say which lines are read, and where they go.
@@ -29,6 +31,11 @@ type LogOptions struct {
 	// containers are concurrent.
 	Begin func([]Container)
 	Line  func(c Container, at time.Time, text string)
+	// ErrLine, if not nil, gets the lines of the standard error in place of Line, and Line what hooks have written. It is
+	// for Follow only.
+	ErrLine func(c Container, at time.Time, text string)
+	// Awaited are those of Services whose end ends Follow; none: all.
+	Awaited []string
 	// Exit, if not nil, hears of a container that was followed to its end.
 	Exit func(Container)
 }
@@ -42,12 +49,12 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 	if o.Since.IsZero() {
 		o.Since = time.Unix(0, 0) // without a time, the API gives the last run only
 	}
-	s, err := p.settled(ctx, o.Services)
-	if err != nil {
-		return err
-	}
 	if o.Follow {
 		return p.followLogs(ctx, o, nil)
+	}
+	s, err := p.snapshot(ctx)
+	if err != nil {
+		return err
 	}
 	if o.Begin != nil {
 		o.Begin(o.containers(s))
@@ -55,16 +62,17 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 	var errs []error
 	for _, c := range o.containers(s) {
 		var err error
-		if c.ID != "" || c.isKept() {
-			err = p.readLog(ctx, c, &o)
+		ran := c.run != "" || c.pod != nil && c.State == Exited
+		if ran || c.isKept() {
+			err = p.readLog(ctx, c, &o, v1.LogStreamAll)
 		}
 		switch {
 		case apierrors.IsNotFound(err), apierrors.IsInternalError(err) && c.pod.DeletionTimestamp != nil:
 			errs = append(errs, fmt.Errorf("%w; its pod is being removed: try again when the service has restarted", err))
-		case c.ID != "" && !apierrors.IsBadRequest(err), c.isKept() && !notKept(err):
+		case ran && !apierrors.IsBadRequest(err), c.isKept() && !notKept(err):
 			errs = append(errs, err)
-		case c.pod != nil && startError(c.pod, c.Container) != "":
-			p.note(servicePath(c.Service), "has no log, since it could not start: %s", startError(c.pod, c.Container))
+		case c.pod != nil && health.StartError(c.pod, c.Container) != "":
+			p.note(servicePath(c.Service), "has no log, since it could not start: %s", health.StartError(c.pod, c.Container))
 		case c.isKept():
 			p.note(servicePath(c.Service), "is stopped, and %s shows no log of it: one that is left can be read after "+
 				"`rookery compose start %s`", c.kept.Peer, c.Service)
@@ -84,9 +92,12 @@ func (p *Project) openLog(ctx context.Context, c Container, o *v1.PodLogOptions)
 	return p.api.CoreV1().Pods(p.Namespace).GetLogs(c.Pod, o).Stream(ctx)
 }
 
-// readLog passes on lines, and moves o.Since on so that another call goes on behind the last one.
-func (p *Project) readLog(ctx context.Context, c Container, o *LogOptions) error {
+// readLog passes on the lines of a stream, and moves o.Since on so that another call goes on behind the last one.
+func (p *Project) readLog(ctx context.Context, c Container, o *LogOptions, of string) error {
 	options := &v1.PodLogOptions{Container: c.Container, Follow: o.Follow, Timestamps: true, TailLines: o.Tail}
+	if of != v1.LogStreamAll {
+		options.Stream = &of
+	}
 	since := o.Since
 	if !since.IsZero() {
 		options.SinceTime = new(metav1.NewTime(since)) // in whole seconds

@@ -145,7 +145,8 @@ func (p *Project) has(o metav1.Object) bool {
 // made tells the objects of a plan from those that controllers or `kubectl expose` have made of them, with the same labels.
 func (p *Project) made(o *object) bool {
 	exposed := func(f metav1.ManagedFieldsEntry) bool { return f.Manager == "kubectl-expose" }
-	return p.has(o) && len(o.GetOwnerReferences()) == 0 && !slices.ContainsFunc(o.GetManagedFields(), exposed)
+	owned := slices.ContainsFunc(o.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.Kind != kindPod }) // see tiePorts
+	return p.has(o) && !owned && !slices.ContainsFunc(o.GetManagedFields(), exposed)
 }
 
 func (p *Project) dryRun() []string {
@@ -157,16 +158,12 @@ func (p *Project) dryRun() []string {
 
 // patch merges a value into an object at a path. A nil value removes what is there.
 func (p *Project) patch(ctx context.Context, k key, value any, path ...string) error {
-	return p.patchAs(ctx, patcher, k, value, path...)
-}
-
-func (p *Project) patchAs(ctx context.Context, manager string, k key, value any, path ...string) error {
 	for _, field := range slices.Backward(path) {
 		value = map[string]any{field: value}
 	}
 	body, err := json.Marshal(value)
 	if err == nil {
-		options := metav1.PatchOptions{FieldManager: manager, DryRun: p.dryRun()}
+		options := metav1.PatchOptions{FieldManager: patcher, DryRun: p.dryRun()}
 		_, err = p.resource(k.kind, p.Namespace).Patch(ctx, k.name, types.MergePatchType, body, options)
 	}
 	if err != nil {

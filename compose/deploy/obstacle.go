@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -130,15 +131,31 @@ func updateObstacle(w *workload) obstacle {
 	return obstacle{text: "waits for the containers that it replaces"}
 }
 
-// startError is the runtime's message if a container's process could not be started, as for a command that is not there.
-func startError(pod *v1.Pod, container string) string {
-	status := statusOf(pod, container)
-	for _, end := range []*v1.ContainerStateTerminated{status.State.Terminated, status.LastTerminationState.Terminated} {
-		if end != nil && status.State.Running == nil && (end.Reason == "StartError" || end.Reason == "ContainerCannotRun") {
-			return end.Message
+// hookFailure is the failure of the pre_start hook for which a container is not started, or nil.
+func (c Container) hookFailure() *failedHook {
+	if c.pod == nil || c.runs() {
+		return nil
+	}
+	for i, status := range c.pod.Status.InitContainerStatuses {
+		end := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
+		if c.pod.Spec.InitContainers[i].RestartPolicy == nil && status.State.Running == nil && end != nil && end.ExitCode != 0 {
+			return &failedHook{c: c, container: status.Name, index: i, end: end}
 		}
 	}
-	return ""
+	return nil
+}
+
+// failedHook is the run of an init container.
+type failedHook struct {
+	c         Container
+	container string
+	index     int
+	end       *v1.ContainerStateTerminated
+}
+
+func (h *failedHook) Error() string {
+	return fmt.Sprintf("service %q pre_start[%d] exited with code %d: see `rookery -n %s logs %s -c %s`",
+		h.c.Service, h.index, h.end.ExitCode, h.c.pod.Namespace, h.c.Pod, h.container)
 }
 
 // warnings returns the last warning event of each object. They only explain a wait, so that one which cannot read them

@@ -27,6 +27,9 @@ func oneOffPod(w *workload, podName, containerName string, o RunOptions) (*v1.Po
 	pod.Labels[compose.ServiceLabel], pod.Labels[oneOffLabel] = podName, "true"
 	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, servicesAnnotation, jsonOf(description{Services: []member{m}, Replicas: 1}))
 
+	if o.Detach && o.Remove {
+		pod.Annotations[podoptions.AutoRemoveAnnotation] = "true"
+	}
 	spec := &pod.Spec
 	spec.RestartPolicy, spec.Hostname, spec.HostnameOverride = v1.RestartPolicyNever, "", nil
 	spec.Containers = filter(spec.Containers, func(c v1.Container) bool { return c.Name == m.Container })

@@ -41,6 +41,9 @@ type upgrade struct {
 	before *snapshot
 	exists bool
 
+	// services are those that are to run. converges: nobody has asked for this, so no Job runs again for it.
+	services  []string
+	converges bool
 	// notes are told when it is known what changes.
 	notes   []compose.Finding
 	changes []*change
@@ -121,7 +124,7 @@ func translateForLater(model *types.Project, site compose.Site) *compose.Plan {
 
 // prepare reads the cluster, provides the images of these services, and makes the plan. Nothing of the project changes.
 func (p *Project) prepare(ctx context.Context, model *types.Project, services []string, o UpOptions) (*upgrade, error) {
-	u := &upgrade{Project: p, model: model, options: o}
+	u := &upgrade{Project: p, model: model, options: o, services: services}
 	both, asking := errgroup.WithContext(ctx)
 	both.Go(func() error { return u.look(asking) })
 	both.Go(func() (err error) {
@@ -223,6 +226,7 @@ func (u *upgrade) translate(ctx context.Context) error {
 		u.survey.Site.Claims[claim.Name] = claim
 	}
 	u.survey.Observe(u.before.homes())
+	u.survey.Site.Several = u.before.shapes(u.model, u.survey.Site.Nodes)
 	if u.plan == nil {
 		if err := u.decideFolders(ctx); err != nil {
 			return err

@@ -27,9 +27,9 @@ type RunOptions struct {
 	// Mounts are the targets of those of its mounts that --volume has added.
 	Mounts []string
 	// Name is that of the container; "": PROJECT-SERVICE-run-RANDOM.
-	Name                  string
-	NoDeps, RemoveOrphans bool
-	// Detach returns when the container has started. Otherwise Remove removes it when it has ended.
+	Name                                 string
+	NoDeps, RemoveOrphans, IgnoreOrphans bool
+	// Detach returns when the container has started. Remove removes it when it has ended.
 	Detach, Remove bool
 	Folders        string // as in [UpOptions]
 	Images         ImageOptions
@@ -48,7 +48,7 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 		return "", err
 	}
 	if dependencies := activeDependencies(model, o.Service); len(dependencies) > 0 && !o.NoDeps {
-		up := UpOptions{Services: dependencies, RemoveOrphans: o.RemoveOrphans, Images: o.Images, Folders: o.Folders}
+		up := UpOptions{Services: dependencies, RemoveOrphans: o.RemoveOrphans, IgnoreOrphans: true, Images: o.Images, Folders: o.Folders}
 		if err := p.Up(ctx, model, up); err != nil {
 			return "", err
 		}
@@ -57,7 +57,7 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 	if err != nil {
 		return "", err
 	}
-	name = pod.container(pod.Services[0], 0).Name
+	name = pod.firstName()
 	if p.client.DryRun {
 		p.progress("Container", name, "Created")
 		return name, nil
@@ -72,10 +72,13 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 		}
 	}()
 	if o.Detach && o.Remove {
-		p.note(servicePath(o.Service.Name),
-			"--rm has no effect with --detach: `rookery compose rm` removes %s when it has ended", name)
+		if err := p.tiePorts(ctx, pod.key()); err != nil {
+			return name, err
+		}
 	}
-	if err := p.starter(u.before, []key{pod.key()}, Wait{}).run(ctx); err != nil || o.Detach {
+	t := p.starter(u.before, []key{pod.key()}, Wait{})
+	t.vanishes = o.Detach && o.Remove
+	if err := t.run(ctx); err != nil || o.Detach {
 		return name, err
 	}
 	use := func() error { return p.attend(ctx, pod, o.Streams) }
@@ -131,6 +134,7 @@ func (p *Project) prepareRun(ctx context.Context, model *types.Project, o RunOpt
 	if err := u.rehearse(ctx); err != nil {
 		return nil, nil, err
 	}
+	u.sortLeftovers(o)
 	if err := u.carryOut(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -138,6 +142,34 @@ func (p *Project) prepareRun(ctx context.Context, model *types.Project, o RunOpt
 		return u, w, nil
 	}
 	return u, w, p.createPod(ctx, pod)
+}
+
+// sortLeftovers removes the orphans and the ended containers of earlier calls, or warns of them.
+func (u *upgrade) sortLeftovers(o RunOptions) {
+	ended := filter(u.before.oneOffs, func(w *workload) bool { return w.finished })
+	orphans := filter(u.before.workloads, func(w *workload) bool { return isOrphan(w, u.model) })
+	if o.RemoveOrphans {
+		u.leaving = append(orphans, ended...)
+	} else if !o.IgnoreOrphans {
+		if u.warnOfOrphans(orphans); len(ended) > 0 {
+			u.warn("", "found %d orphan containers of earlier runs, such as %s: `rookery compose rm` removes them, "+
+				"and --rm leaves none", len(ended), ended[0].firstName())
+		}
+	}
+}
+
+// tiePorts has the cluster delete what publishes the ports of a one-off container when its pod is gone.
+func (p *Project) tiePorts(ctx context.Context, k key) error {
+	live, err := p.list(ctx, kindPod, kindService, kindPolicy)
+	if err != nil {
+		return err
+	}
+	ports := filter(live.of(kindService, kindPolicy), func(o *object) bool { return p.made(o) && workloadOf(o) == k.name })
+	if live[k] == nil {
+		return p.deleteAll(ctx, ports)
+	}
+	owners := []metav1.OwnerReference{{APIVersion: "v1", Kind: kindPod, Name: k.name, UID: live[k].GetUID()}}
+	return each(ports, func(_ int, o *object) error { return p.patch(ctx, keyOf(o), owners, "metadata", "ownerReferences") })
 }
 
 // selectOneOff returns the pod, and takes from the plan what that needs. What exists already is the running service's

@@ -30,7 +30,6 @@ func (u *upgrade) selectChanges(services []string) error {
 		}
 		chosen = append(chosen, w)
 	}
-	u.noteCompanions(chosen, services)
 	u.sortRunning(chosen)
 	return u.addChanges(objects, chosen, func(o *object) bool {
 		switch {

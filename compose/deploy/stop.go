@@ -1,94 +1,139 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"slices"
-	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
+	"github.com/rundigitalplatform/rookery/internal/wire/orderwire"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Stop stops the containers of these services, or of all: each after those that depend on it. It returns when they have
-// ended. grace, if not nil, shortens the seconds that they have for it. Their pods go, unless all containers of the
-// service had ended before.
+// ended. grace, if not nil, is the seconds that they have for it. A hook that fails stops no other, and is the error.
 func (p *Project) Stop(ctx context.Context, services []string, grace *int64) error {
 	s, err := p.snapshot(ctx)
 	if err != nil {
 		return err
 	}
-	if _, err := p.rememberHomes(ctx, s); err != nil {
+	hooks, err := p.stop(ctx, p.withCompanions(s, s.units(services, false)), podoptions.VerbStop, grace)
+	return cmp.Or(err, hooks)
+}
+
+// stopper stops units with the verb stop or kill.
+type stopper struct {
+	*orders
+	left []unit
+	// hooks are the failures of pre_stop.
+	hooks error
+}
+
+// stop returns the failures of hooks apart from the error that has ended it.
+func (p *Project) stop(ctx context.Context, units []unit, verb podoptions.Verb, grace *int64) (hooks, _ error) {
+	if len(units) == 0 {
+		return nil, nil
+	}
+	t := &stopper{orders: p.orders(verb, orderwire.Request{Timeout: grace}), left: units}
+	err := p.until(ctx, func(s *snapshot) (bool, error) {
+		for {
+			before := len(t.left)
+			if err := t.step(ctx, s); err != nil || len(t.left) == before || len(t.left) == 0 {
+				return len(t.left) == 0, err
+			}
+		}
+	})
+	return t.hooks, err
+}
+
+// step orders the units on which nothing depends any more, and lets go of those that have ended.
+func (t *stopper) step(ctx context.Context, s *snapshot) error {
+	needed := map[string]bool{}
+	for _, u := range t.left {
+		if t.verb == podoptions.VerbStop {
+			maps.Copy(needed, s.needs(u))
+		}
+	}
+	free := filter(t.left, func(u unit) bool { return !needed[u.Service] || u.kind == kindPod })
+	if len(free) == 0 { // descriptions that were written by hand may have a cycle
+		free = t.left
+	}
+	var all []Container
+	for _, u := range free {
+		all = append(all, filter(s.containersOf(u), t.concerns)...)
+	}
+	words := map[podoptions.Verb][2]string{podoptions.VerbStop: {"Stopping", "Stopped"}, podoptions.VerbKill: {"Killing", "Killed"}}[t.verb]
+	if err := t.give(ctx, all, words[0]); err != nil {
 		return err
 	}
-	chosen := s.selected(services)
-	p.noteCompanions(chosen, services)
-	for _, w := range slices.DeleteFunc(slices.Clone(chosen), (*workload).isIdle) { // those keep their pods
-		if err := p.keepLayers(ctx, w); err != nil {
+	for _, u := range free {
+		containers := filter(s.containersOf(u), func(c Container) bool { return c.pod == nil || t.has(c) })
+		if slices.ContainsFunc(containers, t.goesOn) {
+			continue
+		}
+		if err := t.keepStopped(ctx, s.workload(u.key), containers); err != nil {
 			return err
 		}
+		for _, c := range containers {
+			t.noteHook(c)
+			t.progress("Container", c.Name, words[1])
+		}
+		t.left = slices.DeleteFunc(slices.Clone(t.left), u.is)
 	}
-	return p.stop(ctx, chosen, grace)
+	return nil
 }
 
-// stop is [Project.Stop] for workloads. The pod of a `run` is deleted.
-func (p *Project) stop(ctx context.Context, all []*workload, grace *int64) error {
-	left := filter(all, func(w *workload) bool { return !w.isIdle() })
-	if p.client.DryRun || len(left) == 0 {
-		p.announce(left, "Stopped")
+// concerns tells whether a container gets the order. One that has ended by itself is told to stay so.
+func (t *stopper) concerns(c Container) bool {
+	return c.pod != nil && !hasEnded(c.pod) && (t.verb == podoptions.VerbStop || c.runs())
+}
+
+// goesOn tells whether the end of a container is still to be waited for.
+func (t *stopper) goesOn(c Container) bool {
+	done, err := t.done(c)
+	switch {
+	case err != nil && health.Silenced(c.pod):
+		t.warn(servicePath(c.Service), "its peer %s is unreachable. If that is only cut off, the container there runs until "+
+			"it is back", c.Peer)
+	case err != nil:
+		t.warn(servicePath(c.Service), "%v", err)
+	}
+	return !done && err == nil
+}
+
+func (t *stopper) noteHook(c Container) {
+	if c.pod == nil || t.given[place{c.pod.UID, c.Container}].id == "" {
+		return
+	}
+	if err := podoptions.ReportOf(c.pod, c.Container).PreStop.Err(); err != nil {
+		t.hooks = errors.Join(t.hooks, fmt.Errorf("%s %w", c.Service, err))
+	}
+}
+
+// keepStopped keeps a controller from making pods that would run: a Job's next try, or the replicas that are missing.
+func (t *stopper) keepStopped(ctx context.Context, w *workload, containers []Container) error {
+	waits := func(c Container) bool { return c.State == Created }
+	switch {
+	case w == nil || w.stopped || w.finished || w.kind == kindPod:
+		return nil
+	case w.kind == kindJob && (w.retries || slices.ContainsFunc(containers, waits)):
+		return t.setStopped(ctx, w, true)
+	}
+	labels := map[string]any{}
+	for _, c := range filter(containers, func(c Container) bool { return c.pod == nil && w.kind != kindJob }) {
+		labels[replica.HaltedLabel(c.Container, c.Index)] = podoptions.VerbStop
+	}
+	if len(labels) == 0 || t.verb == podoptions.VerbKill {
 		return nil
 	}
-	began := map[key]time.Time{}
-	return p.until(ctx, func(s *snapshot) (bool, error) {
-		left = filter(left, func(w *workload) bool {
-			now := s.workload(w.key())
-			gone := now == nil || now.UID != w.UID || now.isIdle()
-			if pod := s.lostOf(w); gone && pod != nil {
-				p.warn(servicePath(w.Services[0].Service), "its peer %s is unreachable. If that is only cut off, the container "+
-					"there runs until it is back", pod.Spec.NodeName)
-			}
-			if gone {
-				p.announce([]*workload{w}, "Stopped")
-			}
-			return !gone
-		})
-		for _, w := range unneeded(left, all) {
-			if err := p.stopOne(ctx, s.workload(w.key()), began, grace); err != nil {
-				return false, err
-			}
-		}
-		return len(left) == 0, nil
-	})
-}
-
-// unneeded are those of some workloads on which none of the others depends, not even through any of all. Services of two
-// pods may depend on each other both ways: neither pod then holds the other.
-func unneeded(some, all []*workload) []*workload {
-	needs := map[*workload][]*workload{}
-	for _, w := range some {
-		needs[w] = withAll([]*workload{w}, all, (*workload).dependsOn)
-	}
-	return filter(some, func(w *workload) bool {
-		return !slices.ContainsFunc(some, func(other *workload) bool {
-			return slices.Contains(needs[other], w) && !slices.Contains(needs[w], other)
-		})
-	})
-}
-
-// stopOne takes the next step with a workload that nothing depends on any more.
-func (p *Project) stopOne(ctx context.Context, w *workload, began map[key]time.Time, grace *int64) error {
-	since, begun := began[w.key()]
-	if !begun {
-		began[w.key()] = time.Now()
-		p.announce([]*workload{w}, "Stopping")
-		return p.setStopped(ctx, w, true)
-	}
-	for _, pod := range w.pods {
-		if pod.DeletionTimestamp != nil && time.Since(since) > gracePeriod(pod)+3*tellAfter {
-			p.warn(servicePath(w.Services[0].Service), "its peer %s has not confirmed that it has stopped: "+
-				"`rookery status` says why", pod.Spec.NodeName)
-		}
-	}
-	return p.hurry(ctx, w, grace)
+	return t.patch(ctx, w.key(), labels, "metadata", "labels")
 }
 
 // isIdle tells whether nothing of the workload runs, nor will.
@@ -103,21 +148,22 @@ func (w *workload) isActive() bool {
 	})
 }
 
+// endedContainers counts those of a pod that stay ended. One that is paused has its files open.
+func endedContainers(pod *v1.Pod) int {
+	return len(filter(pod.Spec.Containers, func(c v1.Container) bool { return podoptions.StateOf(pod, c.Name).Final }))
+}
+
 func (p *Project) announce(all []*workload, status string) {
 	for _, w := range all {
-		for _, c := range w.containers() {
-			if c.State != Removing || c.Index <= int(max(w.view.Wanted, w.Replicas)) { // else another has taken its place
-				p.progress("Container", c.Name, status)
-			}
+		for _, c := range filter(w.containers(), func(c Container) bool { return !c.outgoing }) {
+			p.progress("Container", c.Name, status)
 		}
 	}
 }
 
-// setStopped has a workload's controller take all its pods away, or make them again.
+// setStopped has a workload's controller make no pods, or make them again. That is the state of a service which was
+// created and not started, or stopped by an earlier version.
 func (p *Project) setStopped(ctx context.Context, w *workload, stopped bool) error {
-	if w.kind == kindPod {
-		return p.delete(ctx, kindPod, w, nil)
-	}
 	value, path := stopSwitch(w, stopped)
 	return p.patch(ctx, w.key(), value, path...)
 }
@@ -139,28 +185,13 @@ func stopSwitch(w *workload, stopped bool) (value any, path []string) {
 	return value, []string{"spec", "replicas"}
 }
 
-// hurry shortens the grace period of the pods that terminate. It deletes no other pod: its controller would start a
-// second one while the first still has its files open.
-func (p *Project) hurry(ctx context.Context, w *workload, grace *int64) error {
-	if grace == nil {
-		return nil
-	}
-	seconds := max(*grace, 1) // with 0 the API forgets a pod whose containers still run
-	for _, pod := range w.pods {
-		switch {
-		case pod.DeletionTimestamp == nil:
-		case time.Duration(seconds)*time.Second > gracePeriod(pod) && *grace > 1:
-			p.warn(servicePath(w.Services[0].Service), "has only %s to stop, since --timeout cannot lengthen that: "+
-				"set stop_grace_period", gracePeriod(pod))
-		case seconds < ptr.Deref(pod.DeletionGracePeriodSeconds, 0):
-			if err := p.delete(ctx, kindPod, pod, &seconds); err != nil {
-				return err
-			}
+// setStopTimeout gives the pods of a workload so many seconds to stop when its controller replaces them.
+func (p *Project) setStopTimeout(ctx context.Context, w *workload, seconds int64) error {
+	return each(w.pods, func(_ int, pod *v1.Pod) error {
+		err := p.patch(ctx, key{kindPod, pod.Name}, fmt.Sprint(seconds), "metadata", "annotations", podoptions.StopTimeoutAnnotation)
+		if apierrors.IsNotFound(err) {
+			return nil
 		}
-	}
-	return nil
-}
-
-func gracePeriod(pod *v1.Pod) time.Duration {
-	return time.Duration(ptr.Deref(pod.Spec.TerminationGracePeriodSeconds, v1.DefaultTerminationGracePeriodSeconds)) * time.Second
+		return err
+	})
 }

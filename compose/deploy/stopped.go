@@ -21,12 +21,12 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 )
 
-// keptPod is the n-th of the pods that `stop` has taken away and that are gone; the zero value if there are fewer.
+// keptPod is the n-th of the pods that an earlier version's `stop` has taken away and that are gone; the zero value if there are fewer.
 func (w *workload) keptPod(n int) keptlayers.Pod {
 	gone := filter(keptlayers.Pods(w.Annotations), func(kept keptlayers.Pod) bool {
 		return !slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool { return pod.UID == kept.UID })
 	})
-	if n >= len(gone) {
+	if n < 0 || n >= len(gone) {
 		return keptlayers.Pod{}
 	}
 	return gone[n]
@@ -62,7 +62,7 @@ func (p *Project) openKeptLog(ctx context.Context, c Container, o *v1.PodLogOpti
 	return answer.Body, nil
 }
 
-// ReadExits fills in ID, ExitCode, Since and Peer of the containers that were stopped, which only their peers know. It
+// ReadExits fills in ExitCode, Since and Peer of the containers that an earlier version has stopped, which only their peers know. It
 // warns of a peer that cannot be asked.
 func (p *Project) ReadExits(ctx context.Context, all []Container) {
 	ctx, cancel := context.WithTimeoutCause(ctx, tellAfter, errors.New("no answer in time: see `rookery status`"))
@@ -74,7 +74,7 @@ func (p *Project) ReadExits(ctx context.Context, all []Container) {
 				var end keptlayers.End
 				switch err := p.peer.Call(ctx, http.MethodGet, p.keptPath(*c), nil, &end); {
 				case err == nil:
-					c.ID, c.ExitCode, c.Since, c.Peer = end.ID, end.ExitCode, end.Finished, c.kept.Peer
+					c.ExitCode, c.Since, c.Peer = end.ExitCode, end.Finished, c.kept.Peer
 				case !notKept(err):
 					p.warn(servicePath(c.Service), "the exit code of %s on %s is not known: %v", c.Name, c.kept.Peer, cmp.Or(context.Cause(ctx), err))
 				}
@@ -82,21 +82,4 @@ func (p *Project) ReadExits(ctx context.Context, all []Container) {
 		}
 	}
 	asking.Wait()
-}
-
-// settled is a snapshot after the pods have gone whose containers `stop` has ended. While they go, their logs move.
-func (p *Project) settled(ctx context.Context, services []string) (*snapshot, error) {
-	leaves := func(w *workload) bool {
-		return w.stopped && !w.isActive() && slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool { return pod.DeletionTimestamp != nil })
-	}
-	s, err := p.snapshot(ctx)
-	if err != nil || !slices.ContainsFunc(s.selected(services), leaves) {
-		return s, err
-	}
-	began := time.Now()
-	err = p.until(ctx, func(now *snapshot) (bool, error) {
-		s = now
-		return !slices.ContainsFunc(s.selected(services), leaves) || time.Since(began) > tellAfter, nil
-	})
-	return s, err
 }

@@ -112,6 +112,7 @@ func (p *Project) Converge(ctx context.Context, model *types.Project, retry bool
 	if err != nil {
 		return err
 	}
+	u.converges = true
 	// The record alone changes when another Source takes the project over.
 	record := first(u.changes, func(c *change) bool { return c.key() == key{kindConfigMap, recordName} })
 	if len(u.leaving) == 0 && !slices.ContainsFunc(u.changes, func(c *change) bool {

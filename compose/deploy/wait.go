@@ -11,8 +11,11 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -22,7 +25,7 @@ type Wait struct {
 	Healthy bool
 	// Timeout bounds the wait; 0: nothing does.
 	Timeout time.Duration
-	// Grace shortens the time, in seconds, that the containers which are replaced have to stop.
+	// Grace, if not nil, is the time in seconds that the containers which are replaced have to stop.
 	Grace *int64
 }
 
@@ -31,11 +34,15 @@ type starter struct {
 	*Project
 	Wait
 	keys []key
+	// services, if not nil, are the only ones of these workloads that start.
+	services []string
 	// alone lets them start without their dependencies on other workloads than these.
 	alone bool
+	// vanishes: the pod of a `run` is deleted when it has ended.
+	vanishes bool
 	// hopeless, if not nil, is asked now and then for an error that ends the wait.
 	hopeless func(context.Context) error
-	// before are the containers that ran before the verb, by their ID.
+	// before are the runs of containers and hooks that began before the verb.
 	before map[string]bool
 
 	began     time.Time
@@ -55,7 +62,10 @@ func (p *Project) starter(before *snapshot, keys []key, wait Wait) *starter {
 		templates: map[key]v1.PodTemplateSpec{}, said: map[string]bool{}, blocked: map[string]time.Time{},
 	}
 	for _, c := range before.containers(nil) {
-		t.before[c.ID] = true
+		t.before[c.run] = true
+		if hook := c.hookFailure(); hook != nil {
+			t.before[hook.end.ContainerID] = true
+		}
 	}
 	return t
 }
@@ -91,10 +101,13 @@ func (t *starter) step(ctx context.Context, s *snapshot) (done bool, _ error) {
 	t.pending = nil
 	for _, k := range t.keys {
 		w := s.workload(k)
+		if w == nil && k.kind == kindPod && t.vanishes {
+			continue
+		}
 		if err := t.checkCourse(k, w); err != nil {
 			return false, err
 		}
-		if err := errors.Join(t.hurry(ctx, w, t.Grace), t.checkDependencies(ctx, s, w)); err != nil {
+		if err := t.checkDependencies(ctx, s, w); err != nil {
 			return false, err
 		}
 		if err := t.checkWorkload(s, w); err != nil {
@@ -119,15 +132,19 @@ func (t *starter) checkCourse(k key, w *workload) error {
 
 func (t *starter) checkWorkload(s *snapshot, w *workload) error {
 	wanted := int(w.view.Wanted)
-	if w.Annotations[rollout.UpdateAnnotation] != "" && slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool {
+	inSteps := w.Annotations[rollout.UpdateAnnotation] != "" && slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool {
 		return pod.DeletionTimestamp == nil && !slices.Contains(w.current, pod)
-	}) {
+	})
+	if inSteps {
 		wanted = min(wanted, 1) // its steps may take hours, or wait for a person
 		t.note(servicePath(w.Services[0].Service), "is updated step by step: follow that with `rookery -n %s rollout watch %s`",
 			t.Namespace, w.key())
 	}
 	pending := len(t.pending)
-	for _, c := range w.currentContainers() {
+	if w.kind == kindDeployment && !inSteps && len(filter(replica.Of(w.pods), func(r replica.Replica) bool { return !r.Outgoing })) > wanted {
+		t.pending = append(t.pending, "the replicas that "+w.Services[0].Service+" has too many")
+	}
+	for _, c := range filter(w.currentContainers(), t.starts) {
 		reached, err := t.checkContainer(w, c)
 		if err != nil {
 			return err
@@ -136,7 +153,7 @@ func (t *starter) checkWorkload(s *snapshot, w *workload) error {
 			t.pending = append(t.pending, c.Name)
 		}
 	}
-	name := w.container(w.Services[0], 0).Name
+	name := w.firstName()
 	if w.kind == kindDaemonSet && w.view.Observed && w.view.Wanted == 0 {
 		t.warn(servicePath(w.Services[0].Service), "runs nowhere, since no peer suits it: compare its deploy.placement "+
 			"with `rookery get nodes --show-labels`")
@@ -163,8 +180,18 @@ func (t *starter) checkWorkload(s *snapshot, w *workload) error {
 	return t.endure(name, o)
 }
 
+func (t *starter) starts(c Container) bool {
+	return t.services == nil || slices.Contains(t.services, c.Service)
+}
+
 func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ error) {
-	if c.State == Created {
+	if hook := c.hookFailure(); hook != nil && !t.before[hook.end.ContainerID] {
+		return false, hook
+	}
+	if c.order.Stops() && !c.OneOff {
+		return false, fmt.Errorf("container %s was stopped while it started", c.Name)
+	}
+	if c.State == Created || c.pending {
 		o := obstacleOf(c.pod, c.Container)
 		if o.text == "" {
 			o = eventObstacle(c.pod, t.events[c.pod.UID])
@@ -178,15 +205,21 @@ func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ erro
 		}
 		return false, t.endure(c.Name, o)
 	}
-	if message := startError(c.pod, c.Container); message != "" && (c.final || !t.before[c.ID]) {
+	if message := health.StartError(c.pod, c.Container); message != "" && (c.final || !t.before[c.run]) {
 		if message = fmt.Sprintf("container %s cannot start: %s", c.Name, message); c.OneOff {
 			return false, notStarted(message)
 		}
 		return false, errors.New(message)
 	}
-	if t.before[c.ID] && c.State == Running {
+	if c.State == Running && !ptr.Deref(statusOf(c.pod, c.Container).Started, true) {
+		return false, nil // its hooks run
+	}
+	if err := podoptions.ReportOf(c.pod, c.Container).PostStart.Err(); err != nil && !t.before[c.run] {
+		return false, fmt.Errorf("%s %w", c.Service, err)
+	}
+	if t.before[c.run] && c.State == Running {
 		t.sayOnce(c, "Running")
-	} else if !t.before[c.ID] && !t.said[c.Name+"Running"] {
+	} else if !t.before[c.run] && !t.said[c.Name+"Running"] {
 		t.sayOnce(c, "Started")
 	}
 	switch {
@@ -200,7 +233,7 @@ func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ erro
 	case c.State == Running && (c.Health == "" || c.Health == healthy):
 		t.sayOnce(c, "Healthy")
 		return true, nil
-	case c.State == Restarting:
+	case c.State == Restarting && c.failure() == nil:
 		return false, t.endure(c.Name, obstacle{text: fmt.Sprintf("it exits with code %d, and is restarted", c.ExitCode)})
 	}
 	t.sayOnce(c, "Waiting")
@@ -222,7 +255,7 @@ const (
 // failure is why a container will not become healthy; nil if it still may.
 func (c Container) failure() error {
 	switch {
-	case c.final:
+	case c.final, c.State == Restarting && (health.Patience{}).OfContainer(c.pod, statusOf(c.pod, c.Container)).Grade == health.Failed:
 		return fmt.Errorf("container %s exited (%d): see `rookery compose logs %s`", c.Name, c.ExitCode, c.Service)
 	case c.Health == unhealthy && c.output != "":
 		return fmt.Errorf("container %s is unhealthy: %s", c.Name, strings.TrimSpace(c.output))

@@ -11,11 +11,13 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/containernames"
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 )
 
 const (
@@ -59,10 +61,12 @@ type workload struct {
 	project, kind string
 	template      v1.PodTemplateSpec
 	view          health.Workload
-	// stopped: `stop` has taken its pods away.
+	// lineage is what the IDs of the replicas come from that have no pod: see [replica.ID].
+	lineage string
+	// stopped: it makes no pods. See [Project.setStopped].
 	stopped bool
-	// finished: it is a Job that starts no more pods.
-	finished bool
+	// finished: it is a Job that starts no more pods. retries: it is one that runs a failed container again.
+	finished, retries bool
 	// completed is when a Job has succeeded.
 	completed time.Time
 	// pods are all that it has, the oldest first and those that terminate last. current are those of its template.
@@ -113,6 +117,7 @@ func readWorkload(project string, o *object) (*workload, error) {
 	if err != nil {
 		return nil, err
 	}
+	w.lineage = cmp.Or(w.template.Annotations[replica.LineageAnnotation], string(w.UID))
 	text, described := w.Annotations[servicesAnnotation]
 	if !described { // somebody has removed it, or written the workload by hand
 		w.Replicas = max(w.view.Wanted, 1)
@@ -148,6 +153,7 @@ func (w *workload) readDaemonSet(d *appsv1.DaemonSet) {
 func (w *workload) readJob(j *batchv1.Job) {
 	w.ObjectMeta, w.template, w.view = j.ObjectMeta, j.Spec.Template, health.WorkloadOf(j)
 	w.stopped, w.finished = ptr.Deref(j.Spec.Suspend, false), w.view.Failure != ""
+	w.retries = ptr.Deref(j.Spec.BackoffLimit, 1) > 0
 	for _, c := range j.Status.Conditions {
 		if c.Status == v1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobSuccessCriteriaMet) {
 			w.finished, w.completed = true, c.LastTransitionTime.Time
@@ -162,6 +168,11 @@ func (w *workload) readPod(pod *v1.Pod) {
 
 // adopt finds the workload's pods among all.
 func (w *workload) adopt(pods []*v1.Pod, sets []*appsv1.ReplicaSet) {
+	for _, set := range sets {
+		if metav1.IsControlledBy(set, w) && equality.Semantic.DeepEqual(health.TemplateOf(set), w.template) {
+			w.lineage = string(set.UID)
+		}
+	}
 	for _, pod := range pods {
 		mine, current := w.view.Owns(pod, sets)
 		if mine {

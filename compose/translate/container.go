@@ -83,7 +83,7 @@ func (t *translation) setHostname(p *pod) {
 			t.warn(owner.key("hostname"), "with network_mode: host, a container has the host name of its peer")
 		}
 	case name == "":
-		if p.kind != kindDaemonSet && p.replicas <= 1 {
+		if !p.several {
 			spec.Hostname = p.name
 		}
 	case len(validation.IsDNS1123Label(name)) == 0:

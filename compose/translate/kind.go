@@ -3,8 +3,12 @@ package translate
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 )
 
 // The kinds of workloads.
@@ -39,6 +43,26 @@ func (s *service) scaleKey() string {
 		return s.key("deploy.replicas")
 	}
 	return ""
+}
+
+// chooseShape keeps a Deployment's template for one replica or for several, whatever its number is now.
+func (t *translation) chooseShape(p *pod) {
+	several, known := t.site.Several[p.name]
+	if p.several = p.kind == kindDaemonSet || p.replicas > 1; !known || p.kind != kindDeployment || several == p.several {
+		return
+	}
+	if p.several = several; several {
+		p.annotations[compose.SeveralAnnotation] = "true"
+	} else {
+		p.annotations[replica.FirstAnnotation] = ""
+	}
+}
+
+// keepForFirst gives a volume to the first replica alone, if the template is for one and there are more.
+func (p *pod) keepForFirst(volume string) {
+	if others, scaled := p.annotations[replica.FirstAnnotation]; scaled {
+		p.annotations[replica.FirstAnnotation] = strings.TrimSpace(others + " " + volume)
+	}
 }
 
 // chooseKind sets the kind of the pod's workload, and its replicas. A pod is a Job only if all its services are to end.

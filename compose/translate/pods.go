@@ -43,6 +43,7 @@ func (t *translation) makePods() {
 	}
 	for _, p := range t.pods {
 		t.chooseKind(p)
+		t.chooseShape(p)
 		t.setHostname(p)
 		for _, s := range p.services {
 			t.extension("services."+s.Name, s.Extensions, &s.extension)

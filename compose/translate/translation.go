@@ -32,9 +32,12 @@ type translation struct {
 
 // pod becomes one workload. It has one service, and those that share its network namespace.
 type pod struct {
-	name     string     // of the workload; a DNS label
-	kind     string     // Deployment, DaemonSet or Job
-	replicas int32      // of a Deployment or Job
+	name     string // of the workload; a DNS label
+	kind     string // Deployment, DaemonSet or Job
+	replicas int32  // of a Deployment or Job
+	// several: its template is for replicas that are all alike. Otherwise only the first has its host name and the claims
+	// of its anonymous volumes.
+	several  bool
 	services []*service // the one that owns the network first
 	// annotations are those of the workload itself.
 	annotations map[string]string

@@ -10,6 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -109,7 +110,7 @@ func (t *translation) setStrategy(p *pod, d *appsv1.Deployment) {
 		policy.startFirst = true
 		t.setRollout(s, d)
 	}
-	if !policy.startFirst && (policy.parallelism == 0 || p.replicas <= policy.parallelism) {
+	if !policy.startFirst && (policy.parallelism == 0 || p.replicas <= policy.parallelism || p.annotations[replica.FirstAnnotation] != "") {
 		d.Spec.Strategy.Type = appsv1.RecreateDeploymentStrategyType
 		return
 	}

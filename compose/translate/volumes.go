@@ -129,9 +129,8 @@ func (m *mounting) mountAnonymous(u user, all []user) {
 	if u.pod != owner.pod {
 		inPod = "claim-" + name
 	}
-	several := owner.pod.kind == kindDaemonSet || owner.pod.replicas > 1
 	temporary := owner.pod.kind == kindJob || u.mount.implicit && isTemporary(u.mount.Target)
-	if !shared && u.mount.wishes == (claimExtension{}) && (several || temporary && m.site.Claims[name] == nil) {
+	if !shared && u.mount.wishes == (claimExtension{}) && (owner.pod.several || temporary && m.site.Claims[name] == nil) {
 		if m.site.Claims[name] != nil {
 			m.warn(u.mount.key, "each replica has an empty %s of its own. The data of the single one stays in the claim %s",
 				u.mount.Target, name)
@@ -143,6 +142,9 @@ func (m *mounting) mountAnonymous(u user, all []user) {
 		if claim.Labels[compose.ServiceLabel] = owner.pod.name; u.mount.Volume != nil {
 			keepLabels(claim, u.mount.Volume.Labels)
 		}
+	}
+	if !shared && u.mount.wishes == (claimExtension{}) {
+		u.pod.keepForFirst(inPod)
 	}
 	u.fillFromImage(m.attachClaim(u, inPod, name, m.subPath(u)))
 }

@@ -174,6 +174,7 @@ func managedKeys() []key {
 		label("compose.rookery.io/project"),
 		label("compose.rookery.io/service"),
 		annotation("compose.rookery.io/images", "Pod"),
+		annotation("compose.rookery.io/several", "Deployment").copied("ReplicaSet"),
 		annotation("compose.rookery.io/labels"),
 		label("compose.rookery.io/claim", claim),
 		annotation("compose.rookery.io/source", claim),

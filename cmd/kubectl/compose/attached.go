@@ -53,9 +53,13 @@ func (u *upFlags) attached(ctx context.Context, s *session, model *types.Project
 	if err != nil {
 		return err
 	}
-	u.Attach = &deploy.LogOptions{Services: started}
+	// As in Docker Compose, the named services decide when it ends, and only they are stopped.
+	named := started
+	if u.Attach = (&deploy.LogOptions{Services: started, Awaited: followed}); len(u.Services) > 0 {
+		named, u.Attach.Awaited = u.Services, u.Services
+	}
 	u.logs.connect(s, project.Name, u.Attach)
-	a := u.listen(model, followed)
+	a := u.listen(followed)
 	// The logs go on while the containers stop.
 	following, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -78,7 +82,7 @@ func (u *upFlags) attached(ctx context.Context, s *session, model *types.Project
 	} else {
 		s.report().line("Gracefully stopping... (press Ctrl+C again to force)")
 	}
-	if err := stopAfterUp(ctx, project, started, u.Wait.Grace); err != nil {
+	if err := stopAfterUp(ctx, project, named, u.Wait.Grace); err != nil {
 		return err
 	}
 	if <-ended; ctx.Err() != nil { // Up may say that its services were stopped, which is no news
@@ -96,8 +100,8 @@ func isClosed(c chan struct{}) bool {
 	}
 }
 
-// listen prints the lines of the followed services, and hears of the ends of all.
-func (u *upFlags) listen(model *types.Project, followed []string) *attachment {
+// listen prints the lines of the followed services, and hears of the ends of the awaited ones.
+func (u *upFlags) listen(followed []string) *attachment {
 	a := &attachment{begun: make(chan struct{}), aborted: make(chan struct{})}
 	unheard := func(c deploy.Container) bool { return !slices.Contains(followed, c.Service) }
 	begin := u.Attach.Begin
@@ -105,37 +109,32 @@ func (u *upFlags) listen(model *types.Project, followed []string) *attachment {
 		close(a.begun)
 		begin(slices.DeleteFunc(slices.Clone(all), unheard))
 	}
-	u.Attach.Line = func(c deploy.Container, at time.Time, text string) {
-		if !unheard(c) {
-			u.logs.line(c, at, text)
+	heard := func(print func(deploy.Container, time.Time, string)) func(deploy.Container, time.Time, string) {
+		return func(c deploy.Container, at time.Time, text string) {
+			if !unheard(c) {
+				print(c, at, text)
+			}
 		}
 	}
+	u.Attach.Line, u.Attach.ErrLine = heard(u.logs.line), heard(u.logs.errLine)
+	var coded bool // by --exit-code-from
 	u.Attach.Exit = func(c deploy.Container) {
-		if u.logs.exited(c); a.code == nil && u.aborts(model, c) {
-			if a.code = &c.ExitCode; u.exitCodeFrom != "" {
-				a.code = new(terminatedCode)
-			}
+		if awaited := u.Attach.Awaited; len(awaited) > 0 && !slices.Contains(awaited, c.Service) && c.Service != u.exitCodeFrom {
+			return
+		}
+		if u.logs.exited(c); a.code == nil && u.aborts(c) {
+			a.code = new(c.ExitCode)
 			close(a.aborted)
 		}
-		if a.code != nil && c.Service == u.exitCodeFrom {
-			a.code = &c.ExitCode
+		if a.code != nil && c.Service == u.exitCodeFrom && !coded {
+			a.code, coded = &c.ExitCode, true
 		}
 	}
 	return a
 }
 
-// terminatedCode stands for the exit code of a container whose pod has gone before the code was seen.
-const terminatedCode = 128 + int(syscall.SIGTERM)
-
-// aborts tells whether a container's end stops the others. One that has done what others wait for does not.
-func (u *upFlags) aborts(model *types.Project, c deploy.Container) bool {
-	if c.ExitCode == 0 && c.Service != u.exitCodeFrom {
-		for _, service := range model.Services {
-			if service.DependsOn[c.Service].Condition == types.ServiceConditionCompletedSuccessfully {
-				return false
-			}
-		}
-	}
+// aborts tells whether a container's end stops the others.
+func (u *upFlags) aborts(c deploy.Container) bool {
 	return u.abortOnExit || u.exitCodeFrom != "" && !u.abortOnFailure || u.abortOnFailure && c.ExitCode != 0
 }
 

@@ -48,7 +48,7 @@ func stopCommand(s *session) *cobra.Command {
 	var grace *int64
 	c := &cobra.Command{
 		Use: "stop [SERVICE...]", Short: "Stop services", Args: cobra.ArbitraryArgs, Example: "  rookery compose stop web",
-		Long: "Their pods go. Their logs and exit codes stay on their peers. Live folders stay mounted.",
+		Long: "They keep their files and logs, and stay stopped over a reboot, a drain and a failover. Live folders stay mounted.",
 		RunE: func(c *cobra.Command, args []string) error {
 			model, project, err := s.find(c.Context(), args)
 			if err != nil {
@@ -88,8 +88,7 @@ func restartCommand(s *session) *cobra.Command {
 	c := &cobra.Command{
 		Use: "restart [SERVICE...]", Short: "Restart services", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose restart web",
-		Long: `Files that are in no volume are kept if a service stays on its peer. Edits of the Compose file, and of mounted
-files that are no live folders, need up.`,
+		Long:    "Edits of the Compose file, and of mounted files that are no live folders, need up.",
 		RunE: func(c *cobra.Command, args []string) error {
 			model, project, err := s.findToRestart(c.Context(), args)
 			if err != nil {
@@ -110,7 +109,7 @@ func killCommand(s *session) *cobra.Command {
 	c := &cobra.Command{
 		Use: "kill [SERVICE...]", Short: "Stop services at once, or send them a signal", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose kill -s HUP proxy",
-		Long:    "SIGKILL is as stop -t 1. Any other signal is sent by sh in the container.",
+		Long:    "A container that ends by the signal stays ended, whatever its restart policy.",
 		RunE: func(c *cobra.Command, args []string) error {
 			find := s.find
 			if strings.HasSuffix(strings.ToUpper(signal), "HUP") { // by which programs read their files again

@@ -95,24 +95,16 @@ func missingFlags(f *pflag.FlagSet, instead string, names ...string) {
 
 // missingVerbs are those of Docker Compose that Rookery lacks, with what to do instead.
 func missingVerbs() map[string]string {
-	const unpaused = "`rookery compose stop` and `start` stop and start containers"
 	const registry = "`rookery compose build --push` pushes what it builds"
 	return map[string]string{
-		"attach":  "use `rookery -n PROJECT attach -it deployment/SERVICE`",
 		"bridge":  "`rookery compose convert` prints the project as Kubernetes objects",
 		"commit":  "build an image with `build:`",
-		"create":  "use `rookery compose up --no-start`",
 		"events":  "use `rookery -n PROJECT events --watch`",
 		"export":  "`rookery compose cp` copies files, and `rookery volumes export` a volume",
-		"pause":   unpaused,
-		"unpause": unpaused,
 		"publish": registry,
 		"push":    registry,
-		"scale":   "use `rookery compose up -d --scale SERVICE=N`",
 		"stats":   "use `rookery -n PROJECT top pods`",
 		"top":     "use `rookery compose exec SERVICE ps`",
-		"volumes": "use `rookery volumes -n PROJECT`",
-		"wait":    "use `rookery compose up --exit-code-from SERVICE`, or `rookery -n PROJECT wait`",
 		"watch":   "run `rookery compose up -d --build` after a change",
 	}
 }

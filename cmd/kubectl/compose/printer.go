@@ -84,10 +84,10 @@ type logPrinter struct {
 	project                       string
 	noColor, noPrefix, timestamps bool
 
-	mu     sync.Mutex
-	out    io.Writer
-	width  int
-	colors map[string]int
+	mu          sync.Mutex
+	out, errOut io.Writer
+	width       int
+	colors      map[string]int
 }
 
 func (l *logPrinter) addFlags(f *pflag.FlagSet) {
@@ -97,7 +97,7 @@ func (l *logPrinter) addFlags(f *pflag.FlagSet) {
 
 // connect has the lines of a project go to the session's output.
 func (l *logPrinter) connect(s *session, project string, o *deploy.LogOptions) {
-	l.project, l.out, l.colors = project, s.Out, map[string]int{}
+	l.project, l.out, l.errOut, l.colors = project, s.Out, s.ErrOut, map[string]int{}
 	l.noColor = l.noColor || s.ansi == "never" || s.ansi == "auto" && (!isTerminal(s.Out) || os.Getenv("NO_COLOR") != "")
 	o.Line = l.line
 	o.Begin = func(all []deploy.Container) {
@@ -133,13 +133,19 @@ func (l *logPrinter) prefix(c deploy.Container) string {
 	return fmt.Sprintf("\x1b[%dm%s\x1b[0m", l.colors[name], prefix)
 }
 
-func (l *logPrinter) line(c deploy.Container, at time.Time, text string) {
+func (l *logPrinter) line(c deploy.Container, at time.Time, text string) { l.print(l.out, c, at, text) }
+
+func (l *logPrinter) errLine(c deploy.Container, at time.Time, text string) {
+	l.print(l.errOut, c, at, text)
+}
+
+func (l *logPrinter) print(out io.Writer, c deploy.Container, at time.Time, text string) {
 	if l.timestamps && !at.IsZero() {
 		text = at.UTC().Format("2006-01-02T15:04:05.000000000Z") + " " + text
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	fmt.Fprintln(l.out, l.prefix(c)+text)
+	fmt.Fprintln(out, l.prefix(c)+text)
 }
 
 func (l *logPrinter) exited(c deploy.Container) {

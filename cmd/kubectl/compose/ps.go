@@ -44,7 +44,7 @@ func psCommand(s *session) *cobra.Command {
 	f.BoolVarP(&quiet, "quiet", "q", false, "print only their IDs")
 	f.BoolVar(&services, "services", false, "print only their services")
 	f.StringVar(&format, "format", "table", "table, json, or a Go `template`, which may begin with table")
-	f.StringArrayVar(&states, "status", nil, "only those in this `state`: created, running, restarting, removing or exited")
+	f.StringArrayVar(&states, "status", nil, "only those in this `state`: created, running, paused, restarting, removing or exited")
 	f.StringVar(&filter, "filter", "", "as --status, written `status=STATE`")
 	f.BoolVar(&noTrunc, "no-trunc", false, "print whole IDs and commands")
 	f.BoolVar(&orphans, "orphans", true, "also those of services that the files no longer have")
@@ -103,6 +103,9 @@ func newRow(project string, c deploy.Container, now time.Time, whole bool) row {
 	}
 	r.Command = strconv.Quote(string(command))
 	var ports []string
+	for _, port := range c.Exposed {
+		ports, r.Publishers = append(ports, fmt.Sprintf("%d/tcp", port)), append(r.Publishers, publisher{TargetPort: port, Protocol: "tcp"})
+	}
 	for _, p := range c.Ports {
 		protocol, target := strings.ToLower(string(p.Protocol)), p.Port
 		target.First, target.Last = uint16(p.Target), uint16(p.Target)+p.Last-p.First
@@ -126,7 +129,9 @@ func addressOf(p deploy.Port) string {
 func status(c deploy.Container, now time.Time) string {
 	since := units.HumanDuration(now.Sub(c.Since))
 	switch {
-	case c.State == deploy.Running && c.Fenced:
+	case c.State == deploy.Paused && c.Since.IsZero():
+		return "Up (Paused)"
+	case c.State == deploy.Running && c.Fenced, c.State == deploy.Paused:
 		return fmt.Sprintf("Up %s (Paused)", since)
 	case c.State == deploy.Running && c.Health == "starting":
 		return fmt.Sprintf("Up %s (health: starting)", since)
@@ -174,7 +179,7 @@ func portCommand(s *session) *cobra.Command {
 		}
 		r := newRow(project.Name, container, time.Now(), true)
 		for _, p := range r.Publishers {
-			if p.TargetPort == int(private) && p.Protocol == protocol {
+			if p.PublishedPort != 0 && p.TargetPort == int(private) && p.Protocol == protocol {
 				_, err := fmt.Fprintln(s.Out, net.JoinHostPort(p.URL, strconv.Itoa(p.PublishedPort)))
 				return err
 			}

@@ -75,6 +75,7 @@ Verbs other than up, run, pull, build, config and convert need no file: -p NAME 
 	compose.AddCommand(
 		upCommand(s), downCommand(s), psCommand(s), logsCommand(s), execCommand(s), runCommand(s),
 		restartCommand(s), stopCommand(s), startCommand(s), killCommand(s), rmCommand(s),
+		pauseCommand(s), unpauseCommand(s), createCommand(s), scaleCommand(s), waitCommand(s), attachCommand(s), volumesCommand(s),
 		pullCommand(s), buildCommand(s), imagesCommand(s), portCommand(s), cpCommand(s),
 		configCommand(s), convertCommand(s), lsCommand(s), adoptCommand(s), handBackCommand(s), versionCommand(s),
 	)

@@ -38,6 +38,7 @@ func upCommand(s *session) *cobra.Command {
 		Long: `Changes only what differs from the files, and starts what was stopped or has ended. Without -d it follows the
 logs, and Ctrl-C stops the containers.`,
 	}
+	u.addCreateFlags(c.Flags(), s)
 	u.addFlags(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		f := c.Flags()
@@ -53,41 +54,51 @@ logs, and Ctrl-C stops the containers.`,
 		); err != nil {
 			return err
 		}
-		model, project, err := s.loadAndOpen(c.Context(), args)
-		if err != nil {
-			return err
-		}
-		if err := scale(model, u.scale); err != nil {
-			return err
-		}
-		u.Services, u.Images, u.Wait.Timeout = args, u.images.options(s), time.Duration(u.waitSeconds)*time.Second
-		u.RemoveOrphans = u.RemoveOrphans || !f.Changed("remove-orphans") && isSet(model, "COMPOSE_REMOVE_ORPHANS")
-		u.IgnoreOrphans = isSet(model, "COMPOSE_IGNORE_ORPHANS")
-		u.Files, u.Agrees, u.Restarts = s.collect(model), s.asker(c.Context(), s.yes), s.restartAsker(c.Context())
-		u.Started = func(plan *compose.Plan) { s.tellSurvival(c.Context(), plan) }
-		if u.detach || u.Wait.Healthy || u.NoStart || s.dryRun {
-			return project.Up(c.Context(), model, u.UpOptions)
-		}
-		return u.attached(c.Context(), s, model, project)
+		return u.run(c, s, args)
 	}
-	c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask before replicating new absolute paths, or giving more of the machine")
 	return c
+}
+
+// run brings these services up, or all.
+func (u *upFlags) run(c *cobra.Command, s *session, args []string) error {
+	model, project, err := s.loadAndOpen(c.Context(), args)
+	if err != nil {
+		return err
+	}
+	if err := scale(model, u.scale); err != nil {
+		return err
+	}
+	u.Services, u.Images, u.Wait.Timeout = args, u.images.options(s), time.Duration(u.waitSeconds)*time.Second
+	u.RemoveOrphans = u.RemoveOrphans || !c.Flags().Changed("remove-orphans") && isSet(model, "COMPOSE_REMOVE_ORPHANS")
+	u.IgnoreOrphans = isSet(model, "COMPOSE_IGNORE_ORPHANS")
+	u.Files, u.Agrees, u.Restarts = s.collect(model), s.asker(c.Context(), s.yes), s.restartAsker(c.Context())
+	u.Started = func(plan *compose.Plan) { s.tellSurvival(c.Context(), plan) }
+	if u.detach || u.Wait.Healthy || u.NoStart || s.dryRun {
+		return project.Up(c.Context(), model, u.UpOptions)
+	}
+	return u.attached(c.Context(), s, model, project)
+}
+
+// addCreateFlags adds those that `up` shares with `create`.
+func (u *upFlags) addCreateFlags(f *pflag.FlagSet, s *session) {
+	f.BoolVar(&u.RemoveOrphans, "remove-orphans", false, "remove the services that the files no longer have")
+	f.BoolVar(&u.ForceRecreate, "force-recreate", false, "replace the containers even if nothing has changed")
+	f.BoolVar(&u.NoRecreate, "no-recreate", false, "leave containers that exist as they are")
+	f.StringArrayVar(&u.scale, "scale", nil, "run this many replicas, as `SERVICE=N`")
+	u.images.addFlags(f)
+	f.BoolVar(&u.images.NoBuild, "no-build", false, "build no image, even if one is missing")
+	foldersFlag(f, &u.Folders)
+	f.BoolVarP(&s.yes, "yes", "y", false, "do not ask before replicating new absolute paths, or giving more of the machine")
 }
 
 func (u *upFlags) addFlags(f *pflag.FlagSet) {
 	f.BoolVarP(&u.detach, "detach", "d", false, "return when the containers have started")
 	waitFlags(f, &u.Wait.Healthy, &u.waitSeconds)
-	f.BoolVar(&u.RemoveOrphans, "remove-orphans", false, "remove the services that the files no longer have")
 	f.BoolVar(&u.NoDeps, "no-deps", false, "do not start, nor wait for, the services that these depend on")
-	f.BoolVar(&u.ForceRecreate, "force-recreate", false, "replace the containers even if nothing has changed")
 	f.BoolVar(&u.RecreateDeps, "always-recreate-deps", false, "replace the containers of the dependencies too")
-	f.BoolVar(&u.NoRecreate, "no-recreate", false, "leave containers that exist as they are")
 	f.BoolVar(&u.NoStart, "no-start", false, "create the services, and leave them stopped")
 	f.BoolVarP(&u.RenewAnonymous, "renew-anon-volumes", "V", false, "give the services new anonymous volumes")
-	f.StringArrayVar(&u.scale, "scale", nil, "run this many replicas, as `SERVICE=N`")
 	timeoutFlag(f, &u.Wait.Grace)
-	u.images.addFlags(f)
-	f.BoolVar(&u.images.NoBuild, "no-build", false, "build no image, even if one is missing")
 	f.StringArrayVar(&u.attach, "attach", nil, "follow only the logs of this `service`")
 	f.StringArrayVar(&u.noAttach, "no-attach", nil, "do not follow the logs of this `service`")
 	f.BoolVar(&u.attachDependencies, "attach-dependencies", false, "follow the logs of the dependencies too")
@@ -96,7 +107,6 @@ func (u *upFlags) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&u.exitCodeFrom, "exit-code-from", "", "as --abort-on-container-exit, with the exit code of this `service`")
 	u.logs.addFlags(f)
 	f.BoolVar(&u.logs.timestamps, "timestamps", false, "print the time of each line")
-	foldersFlag(f, &u.Folders)
 	missingFlags(f, "run `up -d --build` after a change", "watch,w")
 	missingFlags(f, "leave it out", "menu")
 }
@@ -112,11 +122,11 @@ func scale(model *types.Project, values []string) error {
 		name, number, _ := strings.Cut(value, "=")
 		n, err := strconv.ParseUint(number, 10, 31)
 		if err != nil {
-			return fmt.Errorf("--scale %s: write it as SERVICE=N", value)
+			return fmt.Errorf("cannot scale %s: write it as SERVICE=N", value)
 		}
 		service, err := model.GetService(name)
 		if err != nil {
-			return fmt.Errorf("--scale %s: %w", value, err)
+			return fmt.Errorf("cannot scale %s: %w", value, err)
 		}
 		service.SetScale(int(n))
 		model.Services[name] = service
