@@ -18,7 +18,8 @@ const DockerShmSize = 64 << 20
 type Process struct {
 	// Docker selects Docker's defaults where Kubernetes' or Podman's differ: the environment has only the variables of
 	// the image and the container, root has AUDIT_WRITE and MKNOD, a user with an explicit group is not in the groups
-	// that the image lists for it, /etc/passwd stays as it is, ShmSize is [DockerShmSize], and an exec may carry [Exec].
+	// that the image lists for it, /etc/passwd stays as it is, /.dockerenv exists, ShmSize is [DockerShmSize], and an
+	// exec may carry [Exec].
 	Docker bool `json:"docker,omitempty"`
 	// RawSockets gives root NET_RAW, unless the container drops it. Unlike capabilities.add it gives other users nothing.
 	RawSockets bool `json:"rawSockets,omitempty"`
@@ -30,6 +31,8 @@ type Process struct {
 	// Umask is in octal.
 	Umask string `json:"umask,omitempty"`
 
+	// UnsetEnv are variables of the image that the container does not get. Its env may set them again.
+	UnsetEnv []string `json:"unsetEnv,omitempty"`
 	// NoEntrypoint leaves out the image's entrypoint: a container without a command runs its args, or the image's CMD.
 	NoEntrypoint bool `json:"noEntrypoint,omitempty"`
 	// Init runs the command under an init process, which forwards signals and reaps orphans.
@@ -75,6 +78,9 @@ func (p Process) validate(path *field.Path, pod *v1.PodSpec, c *v1.Container) fi
 	p.validateTmpfs(f, c)
 	p.validateDevices(f)
 	p.Limits.validate(f)
+	for _, name := range p.UnsetEnv {
+		f.require(name != "" && !strings.ContainsAny(name, "=\x00"), "unsetEnv", name, "must be the name of a variable")
+	}
 	if p.StopSignal != "" {
 		f.check("stopSignal", p.StopSignal, checkSignal(p.StopSignal))
 	}

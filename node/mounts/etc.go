@@ -65,6 +65,18 @@ func (m *Manager) WriteEtc(pod *v1.Pod, e Etc) error {
 	return m.writeEtc(pod.UID, files)
 }
 
+// dockerEnv is the empty file by which programs tell that they run in a container.
+const dockerEnv = "/.dockerenv"
+
+// dockerEnvFile returns the file that is mounted as [dockerEnv].
+func (m *Manager) dockerEnvFile(uid types.UID) (string, error) {
+	const name = "dockerenv"
+	if err := os.MkdirAll(filepath.Join(m.PodDir(uid), "etc"), 0o755); err != nil {
+		return "", fmt.Errorf("create etc: %w", err)
+	}
+	return m.etcFile(uid, name), m.writeEtc(uid, map[string]string{name: ""})
+}
+
 // writeMachineName is for a pod in the machine's UTS namespace. Podman would put the container's ID into the file.
 func (m *Manager) writeMachineName(uid types.UID) error {
 	name, err := os.Hostname()

@@ -28,8 +28,8 @@ type For struct {
 }
 
 // Mounts resolves a container's volume mounts, and adds /etc/hosts, /etc/hostname,
-// /etc/resolv.conf and the file for its termination message unless the container
-// mounts something there itself.
+// /etc/resolv.conf, the file for its termination message and, with the option docker,
+// /.dockerenv, unless the container mounts something there itself.
 func (m *Manager) Mounts(pod *v1.Pod, c *v1.Container, in For) ([]runtime.Mount, error) {
 	if err := m.unstage(pod.UID, c.Name); err != nil {
 		return nil, err
@@ -70,6 +70,13 @@ func (m *Manager) Mounts(pod *v1.Pod, c *v1.Container, in For) ([]runtime.Mount,
 		if _, err := os.Stat(source); err == nil && !taken[target] {
 			out = append(out, runtime.Mount{Source: source, Target: target})
 		}
+	}
+	if options.Container(c.Name).Docker && !taken[dockerEnv] {
+		source, err := m.dockerEnvFile(pod.UID)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, runtime.Mount{Source: source, Target: dockerEnv, ReadOnly: true})
 	}
 	if path := c.TerminationMessagePath; path != "" && !taken[filepath.Clean(path)] {
 		source, err := m.terminationFile(pod.UID, c.Name, in.Attempt)

@@ -59,6 +59,7 @@ func applyOptions(out *runtime.ContainerSpec, pod *v1.Pod, o podoptions.Process,
 	for _, name := range slices.Sorted(maps.Keys(o.Ulimits)) {
 		out.Ulimits = append(out.Ulimits, runtime.Ulimit{Name: name, Soft: o.Ulimits[name].Soft, Hard: o.Ulimits[name].Hard})
 	}
+	out.UnsetEnv = slices.Clone(o.UnsetEnv)
 	if o.Docker {
 		applyDockerDefaults(out, image)
 		o.ShmSize = cmp.Or(o.ShmSize, podoptions.DockerShmSize)
