@@ -43,6 +43,11 @@ func (a *Agent) TakeImage(ctx context.Context, ref string) error {
 	return err
 }
 
+// DiscardImage is [images.Manager.Discard].
+func (a *Agent) DiscardImage(ctx context.Context, id string, known []string) (removed bool, kept string, _ error) {
+	return a.images.Discard(ctx, id, known, a.sweepLayers)
+}
+
 // PrefetchImage is [images.Manager.Prefetch], for pods with these imagePullSecrets.
 func (a *Agent) PrefetchImage(ctx context.Context, ref string, pullSecrets []v1.Secret) error {
 	logins, err := loginsFor(ref, pullSecrets)

@@ -16,6 +16,7 @@ import (
 const (
 	SurveyPath = prefix + "site/survey"
 	PullPath   = prefix + "site/pulls"
+	RemovePath = prefix + "site/removals"
 	loadPath   = prefix + "images"
 	prefix     = "/rookery/v1/"
 )
@@ -43,6 +44,12 @@ func (c *Client) Survey(ctx context.Context, peer string, q Question) (all []Pee
 func (c *Client) Pull(ctx context.Context, peer string, p Pull) (image Image, err error) {
 	err = c.call(ctx, PullPath, peer, p, &image)
 	return image, err
+}
+
+// Remove has a peer remove images.
+func (c *Client) Remove(ctx context.Context, peer string, r Removal) (removed Removed, err error) {
+	err = c.call(ctx, RemovePath, peer, r, &removed)
+	return removed, err
 }
 
 // Unreachable tells whether [Client.Pull] has failed because its registry gave no answer. Earlier versions do not say.

@@ -69,6 +69,8 @@ type Image struct {
 	Created       time.Time `json:"created,omitzero"`
 	Volumes       []string  `json:"volumes,omitempty"` // sorted
 	Ports         []int32   `json:"ports,omitempty"`   // the TCP ports of EXPOSE, sorted
+	// Variables are the names that it sets with ENV, sorted. Earlier versions do not say.
+	Variables []string `json:"variables,omitempty"`
 	// Private: it was pulled with a login, which pods need too.
 	Private bool `json:"private,omitempty"`
 	// Unlocked: it is private, and its registry has accepted one of [Question.Logins] for it. Earlier versions do not say.
@@ -90,6 +92,19 @@ type Pull struct {
 	// Logins take the place of Login and Secret for [Anywhere].
 	Logins [][]byte `json:"logins,omitempty"`
 	Keep   Keep     `json:"keep,omitzero"`
+}
+
+// Removal asks one peer to remove images that no workload needs. It keeps one that has another name than Names.
+type Removal struct {
+	IDs   []string `json:"ids"`
+	Names []string `json:"names"` // fully qualified
+}
+
+// Removed is the answer to a [Removal].
+type Removed struct {
+	// Any: the peer had one of the images, and has removed it. Kept is why it has kept one.
+	Any  bool   `json:"any,omitempty"`
+	Kept string `json:"kept,omitempty"`
 }
 
 // Keep spares an image from garbage collection for 35 days, or until one is kept For the same with another Revision.

@@ -75,6 +75,7 @@ func commandRoutes() []route {
 		{v1 + "debug/pprof/{name}", admins, audited},
 		{"POST " + v1 + "images", both, audited},
 		{"POST " + v1 + "site/pulls", both, audited},
+		{"POST " + v1 + "site/removals", both, audited},
 		{"POST " + v1 + "bundles/{peer}/{step}", both, audited},
 		{"GET " + v1 + "bundles/{peer}/layers/{digest}", both, audited},
 		{"GET " + v1 + "archives/{volume}", both, audited},

@@ -12,6 +12,7 @@ import (
 type Site interface {
 	Survey(ctx context.Context, peer string, q facts.Question) []facts.Peer
 	Pull(ctx context.Context, peer string, p facts.Pull) (facts.Image, error)
+	Remove(ctx context.Context, peer string, r facts.Removal) (facts.Removed, error)
 }
 
 // maxQuestion is in bytes; a large project's has a few thousand.
@@ -29,6 +30,13 @@ func (s *Server) handleSite(mux *http.ServeMux) {
 		if s.decodeQuestion(w, r, &p) {
 			image, err := s.Site.Pull(r.Context(), r.URL.Query().Get("peer"), p)
 			s.reply(w, image, err)
+		}
+	})
+	mux.HandleFunc("POST "+facts.RemovePath, func(w http.ResponseWriter, r *http.Request) {
+		var removal facts.Removal
+		if s.decodeQuestion(w, r, &removal) {
+			removed, err := s.Site.Remove(r.Context(), r.URL.Query().Get("peer"), removal)
+			s.reply(w, removed, err)
 		}
 	})
 }

@@ -106,8 +106,18 @@ func (s *Server) image(ctx context.Context, ref string) (facts.Image, error) {
 	return facts.Image{
 		ID: pinned.ID, Digest: pinned.Digest, Architectures: pinned.Architectures, Architecture: pinned.Architecture,
 		Created: pinned.Created, Volumes: pinned.Volumes, Ports: tcpPorts(pinned.Exposed), Private: pinned.Private,
-		Index: pinned.Index, Loaded: pinned.Loaded,
+		Index: pinned.Index, Loaded: pinned.Loaded, Variables: variableNames(pinned.Env),
 	}, err
+}
+
+// variableNames returns the names in an environment, sorted.
+func variableNames(env []string) (names []string) {
+	for _, variable := range env {
+		name, _, _ := strings.Cut(variable, "=")
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
 }
 
 // tcpPorts are the numbers of the TCP ports among an image's exposed ones, sorted. Of a range it is the first.

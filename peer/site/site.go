@@ -46,6 +46,8 @@ type Server struct {
 	Room   func() (map[string]int64, error) // see [facts.Peer.Room]; may be nil
 	// ImageAllowed is for [facts.Image.Unlocked]; may be nil.
 	ImageAllowed func(ref, id string, pullSecrets []v1.Secret) (bool, error)
+	// Discard is [images.Manager.Discard]. Only removals need it.
+	Discard func(ctx context.Context, id string, known []string) (removed bool, kept string, _ error)
 
 	paths pathReader
 }
@@ -134,6 +136,25 @@ func (s *Server) Pull(ctx context.Context, name string, p facts.Pull) (facts.Ima
 		s.Ahead.KeepImage(image.ID, p.Keep.For, p.Keep.Revision)
 	}
 	return image, err
+}
+
+// Remove has the peer of that name remove images; with an empty name, this one.
+func (s *Server) Remove(ctx context.Context, name string, r facts.Removal) (answer facts.Removed, _ error) {
+	if name != "" && name != s.Self {
+		client, err := s.client(name)
+		if err != nil {
+			return answer, err
+		}
+		return client.Remove(ctx, name, r)
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(r.IDs))) {
+		removed, kept, err := s.Discard(ctx, id, r.Names)
+		if err != nil {
+			return answer, err
+		}
+		answer = facts.Removed{Any: answer.Any || removed, Kept: cmp.Or(answer.Kept, kept)}
+	}
+	return answer, nil
 }
 
 // take gets an image from another peer. For one that is only to be kept, the peer's own will do.
