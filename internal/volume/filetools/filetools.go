@@ -1,5 +1,5 @@
-// Package filetools has the forms of tar, test and readlink that `rookery compose cp` runs in a container, so that the
-// image needs none. It confines nothing itself: cmd/filetools is an ordinary process of the container.
+// Package filetools has the forms of tar, test, readlink and rm that `rookery compose cp` and `watch` run in a container,
+// so that the image needs none. It confines nothing itself: cmd/filetools is an ordinary process of the container.
 package filetools
 
 import (
@@ -42,6 +42,10 @@ func Run(ctx context.Context, command []string, in io.Reader, out io.Writer) err
 		return pack(ctx, out, command[4], command[6])
 	case is("tar", "-xpf", "-", "-C", ""):
 		return unpack(ctx, in, command[4])
+	case is("tar", "-xpf", "-", "-C", "", "--keep-directory-symlink"):
+		return overlay(in, command[4])
+	case len(command) > 3 && slices.Equal(command[:3], []string{"rm", "-rf", "--"}):
+		return remove(command[3:])
 	}
 	return fmt.Errorf("this peer has no file tool for %q: use a rookery of the peer's version", command)
 }
@@ -64,14 +68,22 @@ func pack(ctx context.Context, out io.Writer, dir, name string) error {
 	return archive.Pack(ctx, out, strings.TrimSuffix(dir, "/")+"/"+name, name, nil) // not cleaned: LINK/. follows LINK
 }
 
-// unpack keeps the archive's owners if this process may give files away.
-func unpack(ctx context.Context, in io.Reader, dir string) error {
+// mayGiveAway tells whether this process may make files for other owners.
+func mayGiveAway() (bool, error) {
 	var capabilities [2]unix.CapUserData
 	if err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &capabilities[0]); err != nil {
-		return fmt.Errorf("read the capabilities: %w", err)
+		return false, fmt.Errorf("read the capabilities: %w", err)
 	}
+	const needed = 1<<unix.CAP_CHOWN | 1<<unix.CAP_FOWNER
+	return capabilities[0].Effective&needed == needed, nil
+}
+
+// unpack keeps the archive's owners if this process may give files away.
+func unpack(ctx context.Context, in io.Reader, dir string) error {
 	var owner *archive.Owner
-	if needed := uint32(1<<unix.CAP_CHOWN | 1<<unix.CAP_FOWNER); capabilities[0].Effective&needed != needed {
+	if owns, err := mayGiveAway(); err != nil {
+		return err
+	} else if !owns {
 		owner = &archive.Owner{UID: os.Geteuid(), GID: os.Getegid()}
 	}
 	if err := archive.Unpack(ctx, in, dir, owner); err != nil {
