@@ -78,6 +78,8 @@ type Image struct {
 	ID        string   `json:"id"`                // changes with the image's content
 	Volumes   []string `json:"volumes,omitempty"` // the paths that it declares with VOLUME
 	Ports     []int32  `json:"ports,omitempty"`   // the TCP ports that it declares with EXPOSE, sorted
+	// Variables are the names that it sets with ENV, sorted.
+	Variables []string `json:"variables,omitempty"`
 	// Architectures are those on which it runs, as in the label kubernetes.io/arch. Empty: not known.
 	Architectures []string `json:"architectures,omitempty"`
 	// Login is the key of [Site.Logins] that its pods need; empty: none.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"github.com/rundigitalplatform/rookery/compose"
 )
 
@@ -79,8 +81,22 @@ func isAbout(f compose.Finding, services []string) bool {
 // findings are those of the survey and the plan, without those of other services than these.
 func (u *upgrade) findings(services []string) []compose.Finding {
 	return filter(slices.Concat(u.survey.Findings, u.plan.Findings), func(f compose.Finding) bool {
-		return isAbout(f, services) || !isAbout(f, u.model.ServiceNames())
+		return isAbout(f, services) || !isAbout(f, u.model.ServiceNames()) && !isAboutOthersFile(f, u.model, services)
 	})
+}
+
+// isAboutOthersFile tells whether a finding is about a secret or config that only other services than these mount.
+func isAboutOthersFile(f compose.Finding, model *types.Project, services []string) (others bool) {
+	for name, s := range model.Services {
+		about := func(section, source string) bool { return strings.HasPrefix(f.Path+".", section+"."+source+".") }
+		if slices.ContainsFunc(s.Secrets, func(use types.ServiceSecretConfig) bool { return about("secrets", use.Source) }) ||
+			slices.ContainsFunc(s.Configs, func(use types.ServiceConfigObjConfig) bool { return about("configs", use.Source) }) {
+			if others = true; slices.Contains(services, name) {
+				return false
+			}
+		}
+	}
+	return others
 }
 
 // judge reports notes and warnings, and returns the refusals.

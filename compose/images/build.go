@@ -108,7 +108,7 @@ func (b builds) buildPlatforms(ctx context.Context, g group, contexts map[string
 	}
 	defer os.RemoveAll(scratch)
 	r := recipe{
-		project: b.Project, service: *g.source, name: g.names[0], series: b.Namespace + "/" + g.source.Name,
+		project: b.Project, service: *g.source, name: g.names[0], series: series(b.Namespace, g.source.Name),
 		contexts: contexts, options: b.options, scratch: scratch, overSocket: b.Builder.remote() != "",
 	}
 	for _, r.platform = range platforms {
@@ -119,13 +119,13 @@ func (b builds) buildPlatforms(ctx context.Context, g group, contexts map[string
 			return fmt.Errorf("give the image to the peers: %w", err)
 		}
 	}
-	if b.options.Push && g.hasRegistry() {
-		if len(platforms) > 1 {
-			return errors.New("an image of several platforms cannot be pushed: use `podman manifest push`")
-		}
-		return b.Builder.run(ctx, b.Progress, b.Progress, "push", r.name, "docker://"+g.name())
+	if !b.options.Push || !g.hasRegistry() {
+		return nil
 	}
-	return nil
+	if len(platforms) > 1 {
+		return errSeveralPlatforms
+	}
+	return b.push(ctx, *g.source)
 }
 
 // run may change its thread.

@@ -57,6 +57,8 @@ func (b Builder) run(ctx context.Context, stdout, stderr io.Writer, args ...stri
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, cleanUp
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	switch err := cmd.Run(); {
+	case err != nil && ctx.Err() != nil:
+		return fmt.Errorf("podman %s: %w", verb, ctx.Err())
 	case errors.Is(err, exec.ErrNotFound):
 		return errors.New("building needs the program podman on this machine: install it, or run this on a peer")
 	case err != nil && said.Len() > 0:
@@ -74,6 +76,11 @@ func (b Builder) has(ctx context.Context, name string) (bool, error) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// Prune removes the builds of a service that have lost their name to a later one, and that no container uses.
+func (b Builder) Prune(ctx context.Context, namespace, service string) error {
+	return b.run(ctx, nil, nil, "image", "prune", "--force", "--filter", "label="+seriesLabel+"="+series(namespace, service))
 }
 
 // id is that of a local image.

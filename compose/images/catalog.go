@@ -4,6 +4,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -66,6 +67,9 @@ func (g group) String() string {
 	}
 	return strings.Join(names, ", ")
 }
+
+// written is the image's name as the files have it, which is what Docker Compose prints.
+func (g group) written() string { return cmp.Or(g.services[0].Image, g.name()) }
 
 // groups are those of the named services, or of all for none, in the order of their names.
 func (c *Catalog) groups(selected []string) (all []group) {

@@ -110,6 +110,7 @@ func (w wanted) settle(peers []facts.Peer, old Choice, best candidate) Choice {
 	}
 	choice := Choice{Tags: old.Tags, Pulled: old.Pulled, Image: compose.Image{
 		Reference: best.name, ID: best.ID, Volumes: best.Volumes, Ports: best.Ports, Architectures: best.Architectures,
+		Variables: best.Variables,
 	}}
 	variants := w.variants(peers, best)
 	for _, v := range variants {

@@ -2,6 +2,7 @@ package images
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -32,8 +33,13 @@ func wantedBy(project *types.Project, s types.ServiceConfig) (wanted, error) {
 // local begins the names of images that no registry has.
 const local = "localhost/"
 
+var imageID = regexp.MustCompile(`^(?:sha256:)?([0-9a-f]{64})$`)
+
 // qualify returns [wanted.names].
 func qualify(text string) ([]string, error) {
+	if id := imageID.FindStringSubmatch(text); id != nil { // a peer takes a digest that is an ID under any name
+		return []string{local + "image@sha256:" + id[1]}, nil
+	}
 	named, err := reference.ParseNormalizedNamed(text)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -16,7 +17,8 @@ import (
 
 // PullOptions are the flags of `pull`.
 type PullOptions struct {
-	// Policy is "missing" to leave the images that a peer has; otherwise all are pulled.
+	// Policy, unless empty, replaces each pull_policy. With "missing", an image that a peer has is left, unless its tag is
+	// latest. Without any policy, all are pulled.
 	Policy                          string
 	IgnoreBuildable, IgnoreFailures bool
 }
@@ -27,17 +29,22 @@ func (c *Catalog) Pull(ctx context.Context, services []string, o PullOptions) er
 	for _, g := range c.groups(services) {
 		policy, _, err := Policy{}.of(g)
 		_, present := c.Choices[g.key()]
+		stated := slices.ContainsFunc(g.services, func(s types.ServiceConfig) bool { return s.PullPolicy != "" })
+		onlyMissing := o.Policy == types.PullPolicyMissing ||
+			o.Policy == "" && stated && (policy == types.PullPolicyMissing || policy == types.PullPolicyIfNotPresent)
 		switch {
 		case err != nil:
 			return fmt.Errorf("service %s: %w", g, err)
+		case g.source != nil && g.source.Image == "":
+			c.say("%s Skipped No image to be pulled", g)
 		case g.source != nil && (o.IgnoreBuildable || !g.hasRegistry() || policy == types.PullPolicyBuild):
-			c.say("Image %s Skipped: it is built", g.name())
+			c.say("Image %s Skipped Image can be built", g.written())
 		case !g.hasRegistry():
-			c.say("Image %s Skipped: it has no registry", g.name())
+			c.say("Image %s Skipped Image has no registry", g.written())
 		case policy == types.PullPolicyNever && o.Policy == "":
-			c.say("Image %s Skipped: its pull_policy is never", g.name())
-		case present && o.Policy == types.PullPolicyMissing:
-			c.say("Image %s Skipped: it is already present", g.name())
+			c.say("Image %s Skipped Its pull_policy is never", g.written())
+		case present && onlyMissing && !strings.HasSuffix(g.name(), ":latest"):
+			c.say("Image %s Skipped Image is already present locally", g.written())
 		default:
 			pulls = append(pulls, g)
 		}
@@ -47,7 +54,7 @@ func (c *Catalog) Pull(ctx context.Context, services []string, o PullOptions) er
 		switch g := pulls[i]; {
 		case err == nil:
 		case ctx.Err() == nil && (o.IgnoreFailures || g.source != nil):
-			c.say("Image %s Skipped: %v", g.name(), err)
+			c.say("Image %s Skipped: %v", g.written(), err)
 		default:
 			failures = append(failures, fmt.Errorf("service %s: %w", g, err))
 		}
@@ -61,13 +68,13 @@ func (c *Catalog) pullAll(ctx context.Context, groups []group) []error {
 	var all sync.WaitGroup
 	for i, g := range groups {
 		all.Go(func() {
-			c.say("Image %s Pulling", g.name())
-			stop := c.keepSaying(g.name())
+			c.say("Image %s Pulling", g.written())
+			stop := c.keepSaying(g.written())
 			got, err := c.fetch(ctx, g)
 			stop()
 			if failures[i] = err; err == nil {
 				c.pulled(g, got)
-				c.say("Image %s Pulled", g.name())
+				c.say("Image %s Pulled", g.written())
 			}
 		})
 	}

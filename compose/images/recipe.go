@@ -18,6 +18,9 @@ import (
 // seriesLabel is node/images.LabelBuild, by which the peers remove old builds.
 const seriesLabel = "io.rookery.build"
 
+// series is the value of that label.
+func series(namespace, service string) string { return namespace + "/" + service }
+
 // recipe is one run of podman build.
 type recipe struct {
 	project  *types.Project

@@ -12,6 +12,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/rundigitalplatform/rookery/compose"
 )
 
 // The formats of an env_file that this package adds to the library's.
@@ -63,6 +65,7 @@ func (o reading) withEnvFiles(project *types.Project) (*types.Project, error) {
 			return nil, err
 		}
 	}
+	o.excuseUnnamed(project)
 	replaceFormat(project, "", textFormat)
 	project, err := project.WithServicesEnvironmentResolved(false)
 	if err != nil {
@@ -70,6 +73,21 @@ func (o reading) withEnvFiles(project *types.Project) (*types.Project, error) {
 	}
 	replaceFormat(project, textFormat, "")
 	return project, nil
+}
+
+// excuseUnnamed makes the missing env files of services that were not named optional, and notes them.
+func (o Options) excuseUnnamed(project *types.Project) {
+	missing := map[string]string{}
+	for name, service := range project.Services {
+		for _, file := range envFilesIn(service) {
+			if _, err := os.Stat(file.Path); !o.isNamed(name) && bool(file.Required) && os.IsNotExist(err) {
+				file.Required, missing[name] = false, file.Path
+			}
+		}
+	}
+	if len(missing) > 0 {
+		extend(project, compose.MissingEnvFiles, missing)
+	}
 }
 
 // standIn gives a missing file a format that yields StandIn's variables, and a path that the library can open.
@@ -106,16 +124,21 @@ func replaceFormat(project *types.Project, from, to string) {
 }
 
 func envFilesOf(project *types.Project) (all []*types.EnvFile) {
+	for _, service := range project.Services {
+		all = append(all, envFilesIn(service)...)
+	}
+	return all
+}
+
+func envFilesIn(service types.ServiceConfig) (all []*types.EnvFile) {
 	add := func(files []types.EnvFile) {
 		for i := range files {
 			all = append(all, &files[i])
 		}
 	}
-	for _, service := range project.Services {
-		add(service.EnvFiles)
-		for _, hook := range service.PreStart {
-			add(hook.EnvFiles)
-		}
+	add(service.EnvFiles)
+	for _, hook := range service.PreStart {
+		add(hook.EnvFiles)
 	}
 	return all
 }

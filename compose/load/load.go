@@ -17,7 +17,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/compose-spec/compose-go/v2/loader"
-	"github.com/compose-spec/compose-go/v2/paths"
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -36,7 +35,8 @@ type Options struct {
 	EnvFiles  []string // --env-file
 	Profiles  []string // --profile
 	// Services are named on the command line. They must exist, and their profiles are enabled. The project still has
-	// all other services, because a service's translation depends on them.
+	// all other services, because a service's translation depends on them. Those may lack an env_file, which
+	// [compose.MissingEnvFiles] then says, and may have the container_name of another.
 	Services []string
 	// Environment is that of the process, as KEY=value.
 	Environment []string
@@ -45,6 +45,9 @@ type Options struct {
 	// NoInterpolation leaves variables as they are written, and NoEnvFiles does not read the services' env_file.
 	// They are for `config`, and the latter for verbs that only need the names in a project.
 	NoInterpolation, NoEnvFiles bool
+	// These are for `config` too. They leave out the schema, the checks across keys, the defaults that keys imply, and
+	// making paths absolute.
+	NoValidation, NoConsistency, NoNormalization, NoPathResolution bool
 
 	// DataDir is that of the peer on this machine, for root. It tells which symlinks may be a container's. A project
 	// that needs one to leave that container's directory is refused, except with NoEnvFiles.
@@ -85,6 +88,21 @@ func Project(ctx context.Context, o Options) (project *types.Project, warnings [
 	return project, warnings, err
 }
 
+// Uninterpolated merges the files as [Project] does, but leaves their variables as they are written. So a port or a
+// number may be any text, which a project could not hold. Profiles and Services select nothing.
+func Uninterpolated(ctx context.Context, o Options) (model map[string]any, warnings []string, err error) {
+	o.NoInterpolation = true
+	warnings = collectWarnings(func() {
+		defer wrongType(&err)
+		r := reading{Options: o, budget: &budget{ctx: ctx}, inputs: &inputs{}}
+		var details types.ConfigDetails
+		if details, _, err = r.prepare(); err == nil {
+			model, _, err = merge(ctx, r, details)
+		}
+	})
+	return model, warnings, err
+}
+
 // wrongType is deferred, because the library asserts the types of some values before it has validated them.
 func wrongType(err *error) {
 	if cause := recover(); cause != nil {
@@ -92,30 +110,38 @@ func wrongType(err *error) {
 	}
 }
 
-func read(ctx context.Context, o reading) (*types.Project, error) {
+// prepare finds, reads and scans the files. secrets is the value of [compose.SecretVariables].
+func (o *reading) prepare() (details types.ConfigDetails, secrets map[string]types.Mapping, _ error) {
 	if o.ReadFile == nil {
 		o.ReadFile = o.inputs.read
 	}
 	if o.Substitute == nil {
 		o.Substitute = template.Substitute
 	}
-	found, err := discover(o)
+	found, err := discover(*o)
 	if err != nil {
-		return nil, err
+		return details, nil, err
 	}
-	details := types.ConfigDetails{Environment: found.Environment}
+	details.Environment = found.Environment
 	if details.WorkingDir, err = found.GetWorkingDir(); err != nil {
-		return nil, err
+		return details, nil, err
 	}
 	if details.ConfigFiles, err = o.readFiles(found.ConfigPaths); err != nil {
-		return nil, err
+		return details, nil, err
 	}
-	secrets, err := o.scan(details)
-	if err != nil {
-		return nil, err
+	if secrets, err = o.scan(details); err != nil {
+		return details, nil, err
 	}
 	for i, file := range details.ConfigFiles {
 		details.ConfigFiles[i].Content = quoteScalars(file.Content, findMisfits(file.Content).scalars)
+	}
+	return details, secrets, nil
+}
+
+func read(ctx context.Context, o reading) (*types.Project, error) {
+	details, secrets, err := o.prepare()
+	if err != nil {
+		return nil, err
 	}
 	project, err := o.parse(ctx, details)
 	if err != nil {
@@ -164,16 +190,37 @@ func (o reading) complete(project *types.Project, files []types.ConfigFile) (*ty
 	for _, volume := range project.Volumes { // files offer NFS or a bind by variables that may be unset
 		maps.DeleteFunc(volume.DriverOpts, func(_, value string) bool { return value == "" })
 	}
-	if err := project.CheckContainerNameUnicity(); err != nil {
-		return nil, err
-	}
 	if o.NoEnvFiles {
 		return project, nil
+	}
+	// Package deploy checks all that it starts, also against the cluster.
+	named := slices.DeleteFunc(project.ServiceNames(), func(name string) bool { return !o.isNamed(name) })
+	if err := CheckContainerNames(project, named); err != nil && !o.NoConsistency {
+		return nil, err
 	}
 	if err := o.confine(project); err != nil {
 		return nil, err
 	}
 	return o.withEnvFiles(project)
+}
+
+// isNamed tells whether the command is about a service by its name, or about all.
+func (o Options) isNamed(service string) bool {
+	return len(o.Services) == 0 || slices.Contains(o.Services, service)
+}
+
+// CheckContainerNames fails if two of these services have the same container_name.
+func CheckContainerNames(project *types.Project, services []string) error {
+	holders := map[string]string{}
+	for _, service := range services {
+		name := project.Services[service].ContainerName
+		if holder := holders[name]; name != "" && holder != "" {
+			return fmt.Errorf("services.%s: container name %q is already in use by service %s: "+
+				"choose another, or name only one of the two in the command", service, name, holder)
+		}
+		holders[name] = service
+	}
+	return nil
 }
 
 // discover finds the Compose files and the variables. A .env here may name the files, and the one beside them is read
@@ -201,6 +248,7 @@ func merge(ctx context.Context, o reading, details types.ConfigDetails) (map[str
 	model, err := loader.LoadModelWithContext(ctx, details, func(set *loader.Options) {
 		options = set
 		set.ResolvePaths, set.SkipResolveEnvironment, set.SkipInterpolation = false, true, o.NoInterpolation
+		set.SkipValidation, set.SkipConsistencyCheck, set.SkipNormalization = o.NoValidation, o.NoConsistency, o.NoNormalization
 		set.ResourceLoaders = []loader.ResourceLoader{noRemotes{}}
 		set.Interpolate.Substitute = o.substitute
 		if name := cmp.Or(o.Name, details.Environment[consts.ComposeProjectName]); name != "" {
@@ -214,8 +262,13 @@ func merge(ctx context.Context, o reading, details types.ConfigDetails) (map[str
 	} else if err != nil {
 		return nil, nil, nameUnknownKeys(err)
 	}
-	markRelative(model)
-	return model, options, paths.ResolveRelativePaths(model, details.WorkingDir, nil)
+	if o.NoPathResolution {
+		return model, options, nil
+	}
+	if !o.NoInterpolation {
+		markRelative(model)
+	}
+	return model, options, resolvePaths(model, details.WorkingDir)
 }
 
 // profiles returns the active profiles: those of the flag or else of the variable, and those that the named services

@@ -87,6 +87,19 @@ func (s *Survey) Build(ctx context.Context, services []string, o images.BuildOpt
 	return s.keep(ctx, s.catalog.Build(ctx, services, o))
 }
 
+// Push is `compose push`.
+func (s *Survey) Push(ctx context.Context, services []string, o images.PushOptions) error {
+	return s.catalog.Push(ctx, services, o)
+}
+
+// Remove is [images.Catalog.Remove].
+func (s *Survey) Remove(ctx context.Context, services []string, o images.RemoveOptions, keep func(image, why string)) error {
+	if s.unasked != nil {
+		return s.cannot("remove")
+	}
+	return s.catalog.Remove(ctx, services, o, keep)
+}
+
 // keep records new choices for the next `up`, also if others have failed. Before the first, the tags alone tell it.
 func (s *Survey) keep(ctx context.Context, failure error) error {
 	if s.record.stored != nil && ctx.Err() == nil {

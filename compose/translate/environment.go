@@ -10,6 +10,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/rundigitalplatform/rookery/compose"
 )
 
 // maxVariable is the most bytes that Linux starts a program with in one NAME=value (MAX_ARG_STRLEN).
@@ -26,12 +28,19 @@ var (
 // setEnvironment gives the container its variables. Those that look secret are in a Secret, and so are all of a service
 // with an env_file, which is where people keep what they do not publish. The Secret's name changes with its content.
 func (t *translation) setEnvironment(s *service) {
+	if missing, _ := t.project.Extensions[compose.MissingEnvFiles].(map[string]string); missing[s.Name] != "" {
+		t.refuse(s.key("env_file"), "env file %s not found: create it, or set `required: false`", missing[s.Name])
+	}
+	s.options.UnsetEnv = nil
 	secret := &v1.Secret{Immutable: new(true), Data: map[string][]byte{}}
 	content, size := []string{t.plan.Namespace}, 0
 	var references []*v1.SecretKeySelector
 	all := types.MappingWithEquals{}.OverrideBy(s.Environment).OverrideBy(s.hidden)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		value := all[name]
+		if value == nil && slices.Contains(t.site.Images[s.Name].Variables, name) {
+			s.options.UnsetEnv = append(s.options.UnsetEnv, name)
+		}
 		if value == nil || !t.checkVariable(s, name, *value) { // nil: it was to be passed on, and is not set
 			continue
 		}

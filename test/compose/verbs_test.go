@@ -18,6 +18,12 @@ services:
     profiles: [check]
     command: sh -c 'echo checked; exit 7'
     depends_on: [app]
+  dev:
+    build: {dockerfile_inline: "FROM localhost/busybox:1\nENV ROOKERY_UNSET=image"}
+    profiles: [dev]
+    command: sleep 1000
+    environment: [ROOKERY_UNSET]
+    develop: {watch: [{action: sync, path: src, target: /app, initial_sync: true}]}
 `})
 	// shell runs a script in which $c is the command.
 	shell := func(script string) string {
@@ -44,5 +50,15 @@ services:
 	contains(t, shell(`$c up --exit-code-from check --attach-dependencies check; echo code $?`),
 		"| checked", "check-1 exited with code 7", "Aborting", "verbs-app-1 Stopped", "code 7")
 	contains(t, p.must("-p", "verbs", "ps", "-a"), "Exited")
-	p.must("-p", "verbs", "down")
+
+	p.write("src/old", "")
+	contains(t, shell(`$c watch --quiet dev >watch.log 2>&1 & w=$!
+		await() { until "$@"; do kill -0 $w && sleep 0.2 || { cat watch.log; exit 1; }; done; }
+		await grep -q 'Watch enabled' watch.log
+		$c exec dev mv /app/old /app/first && $c exec dev touch /app/old && mv src/old src/new
+		await $c exec dev test -e /app/new
+		kill $w; wait $w; echo code $?
+		$c exec dev sh -c 'echo /app/* /.dockeren? ${ROOKERY_UNSET-unset}'`), "code 0\n/app/first /app/new /.dockerenv unset")
+	contains(t, p.must("-p", "verbs", "down", "-t", "0", "--rmi", "all"),
+		"Image localhost/verbs-dev:latest Removed", "the image localhost/busybox:1 stays")
 }

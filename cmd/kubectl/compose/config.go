@@ -3,6 +3,7 @@ package compose
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/compose/load"
 )
 
 // listing is a flag of `config` that prints one list of the project.
@@ -28,7 +30,12 @@ func listings() []listing {
 		{"services", "the names of the services", (*types.Project).ServiceNames},
 		{"volumes", "the names of the volumes", (*types.Project).VolumeNames},
 		{"networks", "the names of the networks", (*types.Project).NetworkNames},
-		{"models", "the names of the models", (*types.Project).ModelNames},
+		{"models", "the names of the models", func(p *types.Project) (names []string) {
+			for _, key := range p.ModelNames() {
+				names = append(names, p.Models[key].Model)
+			}
+			return names
+		}},
 		{"profiles", "the names of the profiles", func(p *types.Project) []string {
 			return slices.Sorted(slices.Values(p.AllServices().GetProfiles()))
 		}},
@@ -48,8 +55,8 @@ func listings() []listing {
 }
 
 func configCommand(s *session) *cobra.Command {
-	var quiet bool
-	var format, output, writeTo string
+	var quiet, raw, variables bool
+	var format, output, writeTo, hash string
 	c := &cobra.Command{
 		Use: "config [SERVICE...]", Short: "Print the Compose files merged, with their variables replaced",
 		Args:    cobra.ArbitraryArgs,
@@ -63,15 +70,18 @@ of .env that they use, and its env, secret and small mounted files. It lists the
 	f.StringVar(&writeTo, "write-to", "", "write the files that the cluster has of the project -p into this `directory`")
 	f.BoolVarP(&s.yes, "yes", "y", false, "with --write-to: also if somebody who is no administrator has changed them")
 	f.BoolVarP(&quiet, "quiet", "q", false, "only check the files")
-	f.BoolVar(&s.files.NoInterpolation, "no-interpolate", false, "leave variables as they are written")
+	f.BoolVar(&raw, "no-interpolate", false, "leave variables as they are written")
 	f.BoolVar(&s.files.NoEnvFiles, "no-env-resolution", false, "do not read the services' env_file")
+	f.BoolVar(&s.files.NoConsistency, "no-consistency", false, "do not check that the keys fit together")
+	f.BoolVar(&s.files.NoNormalization, "no-normalize", false, "do not add what keys imply, such as the default network")
+	f.BoolVar(&s.files.NoPathResolution, "no-path-resolution", false, "leave relative paths as they are written")
+	f.BoolVar(&variables, "variables", false, "print only the variables that the files use, with their defaults")
+	f.StringVar(&hash, "hash", "", "print only a hash of each of these `services`, which are * or have commas between them")
 	for _, l := range listings() {
 		f.Bool(l.flag, false, "print only "+l.usage)
 	}
 	missingFlags(f, "`rookery compose convert` shows the image and the settings that each service gets",
-		"hash", "lock-image-digests", "resolve-image-digests")
-	missingFlags(f, "--no-interpolate and --no-env-resolution print the files less resolved",
-		"no-consistency", "no-normalize", "no-path-resolution", "variables")
+		"lock-image-digests", "resolve-image-digests")
 	c.MarkFlagsMutuallyExclusive("write-to", "output")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if writeTo != "" && len(args) > 0 {
@@ -79,23 +89,29 @@ of .env that they use, and its env, secret and small mounted files. It lists the
 		} else if writeTo != "" {
 			return s.writeOut(c.Context(), writeTo)
 		}
-		model, err := s.load(c.Context(), args)
-		if err != nil || quiet {
-			return err
-		}
-		if model, err = model.WithSelectedServices(args); err != nil {
-			return err
-		}
-		if all, _ := c.Parent().Flags().GetBool("all-resources"); !all {
-			model = model.WithoutUnnecessaryResources()
-		}
-		for _, l := range listings() {
+		var list func(*types.Project) []string
+		for _, l := range slices.Backward(listings()) {
 			if on, _ := f.GetBool(l.flag); on {
-				return printLines(s.Out, l.of(model), func(line string) string { return line })
+				list = l.of
 			}
 		}
-		text, err := render(model, format, s.files.NoInterpolation, s.files.NoEnvFiles)
-		if err != nil {
+		var text []byte
+		var err error
+		switch onlyNames, _ := f.GetBool("services"); {
+		case hash != "":
+			text, err = s.hashes(c.Context(), hash)
+		case variables && f.Changed("format"):
+			text, err = s.variables(c.Context(), args, format)
+		case variables:
+			text, err = s.variables(c.Context(), args, "table")
+		case raw && (list == nil || onlyNames):
+			text, err = s.uninterpolated(c.Context(), args, format, onlyNames)
+		default:
+			s.files.NoInterpolation = raw
+			all, _ := c.Parent().Flags().GetBool("all-resources")
+			text, err = s.resolved(c.Context(), args, all, format, list)
+		}
+		if err != nil || quiet {
 			return err
 		}
 		return s.write(output, text)
@@ -103,10 +119,41 @@ of .env that they use, and its env, secret and small mounted files. It lists the
 	return c
 }
 
+// resolved is the text of the project with these services, or of one of its lists if list is not nil.
+func (s *session) resolved(ctx context.Context, services []string, allResources bool, format string,
+	list func(*types.Project) []string) ([]byte, error) {
+	model, err := s.load(ctx, services)
+	if err != nil {
+		return nil, err
+	}
+	if model, err = model.WithSelectedServices(services); err != nil {
+		return nil, err
+	}
+	if !allResources {
+		model = model.WithoutUnnecessaryResources()
+	}
+	if list != nil {
+		var text bytes.Buffer
+		err := printLines(&text, list(model), func(line string) string { return line })
+		return text.Bytes(), err
+	}
+	missing, _ := model.Extensions[compose.MissingEnvFiles].(map[string]string)
+	for _, name := range model.ServiceNames() {
+		if missing[name] != "" {
+			return nil, fmt.Errorf("service %s: env file %s not found: create it, or add --no-env-resolution", name, missing[name])
+		}
+	}
+	if err := load.CheckContainerNames(model, model.ServiceNames()); err != nil && !s.files.NoConsistency {
+		return nil, err
+	}
+	return render(model, format, s.files.NoEnvFiles)
+}
+
 // render writes a project so that it can be read again. It changes the model.
-func render(model *types.Project, format string, keepsVariables, keepsEnvFiles bool) (text []byte, err error) {
+func render(model *types.Project, format string, keepsEnvFiles bool) (text []byte, err error) {
 	delete(model.Extensions, compose.SecretVariables)
 	delete(model.Extensions, compose.LinkTargets)
+	delete(model.Extensions, compose.MissingEnvFiles)
 	for name, service := range model.Services {
 		for _, mount := range service.Volumes {
 			delete(mount.Extensions, compose.RelativeSource)
@@ -122,10 +169,7 @@ func render(model *types.Project, format string, keepsVariables, keepsEnvFiles b
 	} else {
 		text, err = model.MarshalYAML()
 	}
-	if !keepsVariables {
-		text = bytes.ReplaceAll(text, []byte("$"), []byte("$$"))
-	}
-	return text, err
+	return bytes.ReplaceAll(text, []byte("$"), []byte("$$")), err
 }
 
 // write puts text into a file that only its owner can read, since it may have passwords; without a name, it prints it.

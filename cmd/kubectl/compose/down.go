@@ -28,17 +28,17 @@ mounts such as ./data or of external volumes. For a day, 'rookery volumes restor
 	f.BoolVar(&o.RemoveOrphans, "remove-orphans", false, "remove also the services that the files no longer have")
 	timeoutFlag(f, &o.Grace)
 	f.Var(choice{&rmi, []string{"local", "all"}}, "rmi",
-		"local or all; has no effect, since the peers remove unused images themselves")
+		"remove the images too, unless other workloads use them: local for builds without the key image, or all")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		model, project, err := s.find(c.Context(), args)
 		if err != nil {
 			return err
 		}
-		if rmi != "" {
-			s.report().line("Warning: --rmi has no effect: each peer removes unused images by itself when its disk fills")
-		}
 		o.Model, o.Services = model, args
 		o.RemoveOrphans = o.RemoveOrphans || !f.Changed("remove-orphans") && isSet(model, "COMPOSE_REMOVE_ORPHANS")
+		if rmi != "" {
+			return project.DownWithImages(c.Context(), o, deploy.ImageRemoval{All: rmi == "all", Progress: s.imageProgress(false)})
+		}
 		return project.Down(c.Context(), o)
 	}
 	return c

@@ -95,17 +95,14 @@ func missingFlags(f *pflag.FlagSet, instead string, names ...string) {
 
 // missingVerbs are those of Docker Compose that Rookery lacks, with what to do instead.
 func missingVerbs() map[string]string {
-	const registry = "`rookery compose build --push` pushes what it builds"
 	return map[string]string{
 		"bridge":  "`rookery compose convert` prints the project as Kubernetes objects",
 		"commit":  "build an image with `build:`",
 		"events":  "use `rookery -n PROJECT events --watch`",
 		"export":  "`rookery compose cp` copies files, and `rookery volumes export` a volume",
-		"publish": registry,
-		"push":    registry,
+		"publish": "`rookery compose push` pushes the images that were built",
 		"stats":   "use `rookery -n PROJECT top pods`",
 		"top":     "use `rookery compose exec SERVICE ps`",
-		"watch":   "run `rookery compose up -d --build` after a change",
 	}
 }
 

@@ -1,8 +1,10 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -37,7 +39,7 @@ func pullCommand(s *session) *cobra.Command {
 		Use: "pull [SERVICE...]", Short: "Pull the images of services, for the next up", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose pull && rookery compose up -d",
 		RunE: func(c *cobra.Command, args []string) error {
-			return s.withImages(c.Context(), args, dependencies, quiet, "pulled",
+			return s.withImages(c.Context(), args, dependencies, s.imageProgress(quiet), "pulled",
 				func(found *survey.Survey, services []string) error {
 					return found.Pull(c.Context(), services, o)
 				})
@@ -55,13 +57,19 @@ func pullCommand(s *session) *cobra.Command {
 
 func buildCommand(s *session) *cobra.Command {
 	var o images.BuildOptions
+	var progress string
 	var dependencies bool
 	c := &cobra.Command{
 		Use: "build [SERVICE...]", Short: "Build the images of services, for the next up", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose build --build-arg VERSION=2 web",
 		Long:    "This machine's Podman builds them, and the peers get them.",
 		RunE: func(c *cobra.Command, args []string) error {
-			return s.withImages(c.Context(), args, dependencies, o.Quiet, "built",
+			s.progress = cmp.Or(progress, s.progress)
+			output := s.imageProgress(o.Quiet)
+			if output != nil {
+				output = s.Out // as in Docker Compose, a build's output is the result of this verb
+			}
+			return s.withImages(c.Context(), args, dependencies, output, "built",
 				func(found *survey.Survey, services []string) error {
 					return found.Build(c.Context(), services, o)
 				})
@@ -76,12 +84,35 @@ func buildCommand(s *session) *cobra.Command {
 	f.BoolVar(&o.Push, "push", false, "push the images to their registries")
 	f.BoolVarP(&o.Quiet, "quiet", "q", false, "print no progress")
 	f.BoolVar(&dependencies, "with-dependencies", false, "also those of the services that these depend on")
+	f.Var(choice{&progress, []string{"auto", "tty", "plain", "json", "quiet"}}, "progress", "as the flag before the verb")
 	missingFlags(f, "it is BuildKit's, and Podman builds here", "builder", "check", "print", "provenance", "sbom", "memory,m")
 	return c
 }
 
-// withImages loads the project, and has act pull or build the images of the named services.
-func (s *session) withImages(ctx context.Context, named []string, dependencies, quiet bool, done string,
+func pushCommand(s *session) *cobra.Command {
+	var o images.PushOptions
+	var quiet, dependencies bool
+	c := &cobra.Command{
+		Use: "push [SERVICE...]", Short: "Push the built images of services to their registries", Args: cobra.ArbitraryArgs,
+		Example: "  rookery compose build web && rookery compose push web",
+		Long:    "This machine's Podman pushes them, with this user's logins.",
+		RunE: func(c *cobra.Command, args []string) error {
+			return s.withImages(c.Context(), args, dependencies, s.imageProgress(quiet), "pushed",
+				func(found *survey.Survey, services []string) error {
+					return found.Push(c.Context(), services, o)
+				})
+		},
+	}
+	f := c.Flags()
+	s.yesFlag(f)
+	f.BoolVarP(&quiet, "quiet", "q", false, "print no progress")
+	f.BoolVar(&dependencies, "include-deps", false, "also those of the services that these depend on")
+	f.BoolVar(&o.IgnoreFailures, "ignore-push-failures", false, "push what can be pushed, and succeed")
+	return c
+}
+
+// withImages loads the project, and has act pull, build or push the images of the named services.
+func (s *session) withImages(ctx context.Context, named []string, dependencies bool, progress io.Writer, done string,
 	act func(*survey.Survey, []string) error) error {
 	model, _, err := s.loadAndOpen(ctx, named)
 	if err != nil {
@@ -99,7 +130,7 @@ func (s *session) withImages(ctx context.Context, named []string, dependencies, 
 	if err != nil {
 		return err
 	}
-	found, err := client.Survey(ctx, model, s.imageProgress(quiet))
+	found, err := client.Survey(ctx, model, progress)
 	if err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@ func newRoot(s *session) *cobra.Command {
 		Long: `A project gets a namespace of its name, and ordinary objects in it, which 'rookery compose convert' prints.
 What cannot be kept of a file is refused or warned of, by service and key, before anything is changed.
 
-Verbs other than up, run, pull, build, config and convert need no file: -p NAME is enough.`,
+Verbs other than up, run, watch, pull, build, push, config and convert need no file: -p NAME is enough.`,
 	}
 	s.addFlags(compose)
 	addVersionFlag(compose, s)
@@ -77,6 +77,7 @@ Verbs other than up, run, pull, build, config and convert need no file: -p NAME 
 		restartCommand(s), stopCommand(s), startCommand(s), killCommand(s), rmCommand(s),
 		pauseCommand(s), unpauseCommand(s), createCommand(s), scaleCommand(s), waitCommand(s), attachCommand(s), volumesCommand(s),
 		pullCommand(s), buildCommand(s), imagesCommand(s), portCommand(s), cpCommand(s),
+		watchCommand(s), pushCommand(s),
 		configCommand(s), convertCommand(s), lsCommand(s), adoptCommand(s), handBackCommand(s), versionCommand(s),
 	)
 	addMissingVerbs(compose)

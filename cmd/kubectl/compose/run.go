@@ -95,6 +95,8 @@ func (o *overrides) addFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&o.envFiles, "env-from-file", nil, "set the variables of this `file`")
 	f.StringArrayVarP(&o.labels, "label", "l", nil, "set a label, as `NAME=VALUE`")
 	f.StringArrayVarP(&o.volumes, "volume", "v", nil, "mount a `volume`, written as in the file")
+	f.Var(f.Lookup("volume").Value, "volumes", "") // Docker Compose takes this spelling too
+	hide(f, "volumes")
 	f.StringArrayVarP(&o.publish, "publish", "p", nil, "publish a `port`, written as in the file")
 	f.BoolVarP(&o.servicePorts, "service-ports", "P", false, "publish the service's ports")
 	f.StringArrayVar(&o.add, "cap-add", nil, "add a Linux `capability`")

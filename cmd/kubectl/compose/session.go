@@ -33,6 +33,7 @@ type session struct {
 	cluster        *genericclioptions.ConfigFlags
 	dryRun, yes    bool
 	ansi, progress string
+	verbose        bool
 	// shared are the flags that may also stand behind the verb.
 	shared   pflag.FlagSet
 	printer  *printer
@@ -51,6 +52,7 @@ func (s *session) addFlags(c *cobra.Command) {
 	f.StringArrayVar(&s.files.Profiles, "profile", nil, "enable the services of this `profile`")
 	choiceFlag(f, &s.ansi, "ansi", "when to print colours", "auto", "never", "always")
 	choiceFlag(f, &s.progress, "progress", "how to print progress", "auto", "tty", "plain", "json", "quiet")
+	f.BoolVar(&s.verbose, "verbose", false, "also print each file that watch handles, and how long that took")
 	// These change nothing here: deploy is always honoured, and the cluster does the work side by side.
 	f.Bool("compatibility", false, "")
 	f.Int("parallel", -1, "")

@@ -21,6 +21,7 @@ type upFlags struct {
 	images      imageFlags
 	logs        logPrinter
 	detach      bool
+	watch       bool
 	waitSeconds uint
 	scale       []string
 
@@ -50,7 +51,7 @@ logs, and Ctrl-C stops the containers.`,
 			incompatible(f, "abort-on-container-failure", "abort-on-container-exit"),
 			incompatible(f, "attach", "attach-dependencies"),
 			incompatible(f, "no-recreate", "force-recreate", "always-recreate-deps", "renew-anon-volumes"),
-			incompatible(f, "build", "no-build"),
+			incompatible(f, "build", "no-build"), incompatible(f, "watch", "detach", "wait", "no-start"),
 		); err != nil {
 			return err
 		}
@@ -75,6 +76,9 @@ func (u *upFlags) run(c *cobra.Command, s *session, args []string) error {
 	u.Started = func(plan *compose.Plan) { s.tellSurvival(c.Context(), plan) }
 	if u.detach || u.Wait.Healthy || u.NoStart || s.dryRun {
 		return project.Up(c.Context(), model, u.UpOptions)
+	}
+	if u.watch {
+		return u.watched(c.Context(), s, model, project)
 	}
 	return u.attached(c.Context(), s, model, project)
 }
@@ -107,7 +111,7 @@ func (u *upFlags) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&u.exitCodeFrom, "exit-code-from", "", "as --abort-on-container-exit, with the exit code of this `service`")
 	u.logs.addFlags(f)
 	f.BoolVar(&u.logs.timestamps, "timestamps", false, "print the time of each line")
-	missingFlags(f, "run `up -d --build` after a change", "watch,w")
+	f.BoolVarP(&u.watch, "watch", "w", false, "copy edited files into the containers, or rebuild them, as watch does")
 	missingFlags(f, "leave it out", "menu")
 }
 

@@ -84,6 +84,11 @@ func CheckLinks(project *types.Project, dirs exposed.Dirs) error {
 func pathsOf(project *types.Project, s types.ServiceConfig) map[string][]string {
 	all := map[string][]string{"label_file": slices.Clone(s.LabelFiles)}
 	add := func(key string, paths ...string) { all[key] = append(all[key], paths...) }
+	if s.Develop != nil {
+		for _, trigger := range s.Develop.Watch {
+			add("develop.watch", trigger.Path)
+		}
+	}
 	for _, mount := range s.Volumes {
 		if !filepath.IsAbs(Key(project, mount)) {
 			add("volumes", mount.Source)
