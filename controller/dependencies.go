@@ -281,6 +281,13 @@ func ofContainer(d podoptions.Dependency, pod *corev1.Pod, now time.Time) (stand
 	return pending, ""
 }
 
+// isSettling tells whether a container of a pod will count as healthy by time alone.
+func (s dependencies) isSettling(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.Ready && c.State.Running != nil && s.now.Sub(c.State.Running.StartedAt.Time).Abs() < settling
+	})
+}
+
 // isUnchecked tells whether a container is ready as soon as it runs.
 func isUnchecked(pod *corev1.Pod, name string) bool {
 	return podoptions.StateOf(pod, name).Health == "" && slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {

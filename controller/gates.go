@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -92,6 +93,9 @@ func (g *gatekeeper) reconcile(ctx context.Context) error {
 				return err
 			}
 			byNamespace[pod.Namespace] = s
+		}
+		if slices.ContainsFunc(s.pods, s.isSettling) {
+			g.timer.Reset(settling / 8)
 		}
 		if err := g.carryOut(ctx, pod, g.decide(s, pod, before[pod.UID])); err != nil && !stale(err) {
 			errs = append(errs, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))

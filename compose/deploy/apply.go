@@ -31,6 +31,9 @@ func (u *upgrade) write(ctx context.Context, c *change) error {
 		return nil
 	}
 	ctx = context.WithValue(ctx, subjectKey{}, c.path())
+	if c.newPods {
+		c.describe(c.planned.description)
+	}
 	var err error
 	switch {
 	case c.action == replace && c.running == nil:

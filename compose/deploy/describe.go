@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -55,6 +56,7 @@ func describe(o *object, model *types.Project, plan *compose.Plan) error {
 func newMember(service types.ServiceConfig, container string) member {
 	m := member{
 		Service: service.Name, Container: container, ContainerName: service.ContainerName, DependsOn: map[string]dependency{},
+		ConfigHash: ConfigHash(service),
 	}
 	for name, d := range service.DependsOn {
 		m.DependsOn[name] = dependency{Condition: d.Condition, Optional: !d.Required, Restart: d.Restart}
@@ -66,4 +68,23 @@ func newMember(service types.ServiceConfig, container string) member {
 func jsonOf(value any) string {
 	text, _ := json.Marshal(value)
 	return string(text)
+}
+
+// withHashesOf returns the description with the ConfigHash that each service has in another workload. Files that are
+// unpacked anew for each run have other paths each time, which is no difference.
+func (d description) withHashesOf(other *workload) description {
+	d.Services = slices.Clone(d.Services)
+	for i, m := range d.Services {
+		if j := slices.IndexFunc(other.Services, func(o member) bool { return o.Service == m.Service }); j >= 0 {
+			d.Services[i].ConfigHash = other.Services[j].ConfigHash
+		}
+	}
+	return d
+}
+
+// describe gives the wanted workload another description.
+func (c *change) describe(d description) {
+	annotations := c.want.GetAnnotations()
+	annotations[servicesAnnotation] = jsonOf(d)
+	c.want.SetAnnotations(annotations)
 }

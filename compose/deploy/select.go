@@ -65,6 +65,9 @@ func (u *upgrade) addChanges(objects []*object, chosen []*workload, needed func(
 		if err := c.inherit(); err != nil {
 			return err
 		}
+		if u.client.Unattended != nil && c.planned != nil && c.running != nil {
+			c.describe(c.planned.withHashesOf(c.running))
+		}
 		if u.options.NoStart && c.planned != nil && (c.running == nil || c.running.stopped) {
 			value, path := stopSwitch(c.planned, true)
 			if err := unstructured.SetNestedField(o.Object, value, path...); err != nil {

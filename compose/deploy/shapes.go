@@ -37,5 +37,6 @@ func (s *snapshot) shapes(model *types.Project, nodes map[string]*v1.Node) map[s
 
 // isEdited is false if that is not known.
 func (m member) isEdited(model *types.Project) bool {
-	return false
+	service, enabled := model.Services[m.Service]
+	return enabled && m.ConfigHash != "" && m.ConfigHash != ConfigHash(service)
 }

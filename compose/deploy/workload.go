@@ -46,6 +46,8 @@ type member struct {
 	Container     string                `json:"container"`
 	ContainerName string                `json:"containerName,omitempty"`
 	DependsOn     map[string]dependency `json:"dependsOn,omitempty"`
+	// ConfigHash is the [ConfigHash] of the service; "" if an earlier version has brought it up.
+	ConfigHash string `json:"configHash,omitempty"`
 }
 
 type dependency struct {

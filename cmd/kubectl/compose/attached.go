@@ -107,7 +107,9 @@ func (u *upFlags) listen(followed []string) *attachment {
 	begin := u.Attach.Begin
 	u.Attach.Begin = func(all []deploy.Container) {
 		close(a.begun)
-		begin(slices.DeleteFunc(slices.Clone(all), unheard))
+		all = slices.DeleteFunc(slices.Clone(all), unheard)
+		begin(all)
+		u.logs.attaching(all)
 	}
 	heard := func(print func(deploy.Container, time.Time, string)) func(deploy.Container, time.Time, string) {
 		return func(c deploy.Container, at time.Time, text string) {

@@ -157,3 +157,13 @@ func (l *logPrinter) exited(c deploy.Container) {
 	}
 	fmt.Fprintf(l.out, "%s exited with code %d%s\n", l.name(c), c.ExitCode, again)
 }
+
+func (l *logPrinter) attaching(all []deploy.Container) {
+	var names []string
+	for _, c := range all {
+		names = append(names, l.name(c))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	fmt.Fprintln(l.out, printable.Text("Attaching to "+strings.Join(names, ", ")))
+}

@@ -71,7 +71,7 @@ this machine's, and the container runs here, unless the files mount that path to
 		if o.Service, err = changes.apply(model, args[0], args[1:]); err != nil {
 			return err
 		}
-		o.Mounts = changes.targets
+		o.Mounts, o.IgnoreOrphans = changes.targets, isSet(model, "COMPOSE_IGNORE_ORPHANS")
 		if o.Images = images.options(s); !o.Detach {
 			o.Streams, o.Attach = t.streams(s)
 		}

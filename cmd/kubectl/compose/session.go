@@ -34,6 +34,7 @@ type session struct {
 	dryRun, yes    bool
 	ansi, progress string
 	verbose        bool
+	compatibility  bool
 	// shared are the flags that may also stand behind the verb.
 	shared   pflag.FlagSet
 	printer  *printer
@@ -53,11 +54,12 @@ func (s *session) addFlags(c *cobra.Command) {
 	choiceFlag(f, &s.ansi, "ansi", "when to print colours", "auto", "never", "always")
 	choiceFlag(f, &s.progress, "progress", "how to print progress", "auto", "tty", "plain", "json", "quiet")
 	f.BoolVar(&s.verbose, "verbose", false, "also print each file that watch handles, and how long that took")
-	// These change nothing here: deploy is always honoured, and the cluster does the work side by side.
-	f.Bool("compatibility", false, "")
+	f.BoolVar(&s.compatibility, "compatibility", false, "name the container of a service with one replica PROJECT_SERVICE_1")
+	// These change nothing here: a volume or a network takes nothing before its first use, and the cluster does the
+	// work side by side.
 	f.Int("parallel", -1, "")
 	f.Bool("all-resources", false, "")
-	hide(f, "compatibility", "parallel", "all-resources")
+	hide(f, "parallel", "all-resources")
 
 	s.cluster = genericclioptions.NewConfigFlags(true).WithWrapConfigFn(s.preferToken)
 	s.cluster.Namespace, s.cluster.CacheDir = nil, nil
@@ -100,7 +102,22 @@ func (s *session) load(ctx context.Context, services []string) (*types.Project, 
 	for _, warning := range warnings {
 		s.report().line("Warning: " + warning)
 	}
+	if err == nil && (s.compatibility || isSet(model, "COMPOSE_COMPATIBILITY")) {
+		s.nameAsV1(model)
+	}
 	return model, err
+}
+
+// nameAsV1 gives containers the names that version 1 of Docker Compose gave them.
+func (s *session) nameAsV1(model *types.Project) {
+	for name, service := range model.Services {
+		if service.GetScale() > 1 {
+			s.report().line(fmt.Sprintf("Warning: --compatibility leaves the hyphens in the names of the replicas of %s", name))
+		} else if service.ContainerName == "" {
+			service.ContainerName = model.Name + "_" + name + "_1"
+			model.Services[name] = service
+		}
+	}
 }
 
 // collect returns the files that are stored with a project; none, with a warning, if they cannot be.
