@@ -50,9 +50,13 @@ const issueTime = time.Minute
 
 // withNumbers returns a client for the controller of ReplicaSets or DaemonSets.
 func withNumbers(e *env, client kubernetes.Interface) (kubernetes.Interface, error) {
+	own, err := e.adminClient() // those controllers may not read or label Deployments
+	if err != nil {
+		return nil, err
+	}
 	n := &numbering{
 		pods: corelisters.NewPodLister(allPodsOf(e).GetIndexer()), sets: e.Apps().V1().ReplicaSets().Lister(),
-		deployments: e.Apps().V1().Deployments().Lister(), apps: e.client.AppsV1(), issued: map[issue]time.Time{},
+		deployments: e.Apps().V1().Deployments().Lister(), apps: own.AppsV1(), issued: map[issue]time.Time{},
 	}
 	if _, err := allPodsOf(e).AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(obj any) {
 		if pod, is := obj.(*corev1.Pod); is && replica.Number(pod) != 0 {
