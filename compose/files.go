@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -31,7 +32,16 @@ const (
 	FilesKey, VersionKey = "files.json", "version"
 	// UnfinishedKey is there from the first change of an `up` to its last. It has the error, or is empty.
 	UnfinishedKey = "unfinished"
+	// BaselineKey is there while the files have an edit from the console that the project's directory may lack. It has
+	// the [Baseline] of the last files that came from the directory, as JSON.
+	BaselineKey = "baseline.json"
 )
+
+// ConsoleOrigin stands for the directory in the record of a project that was made in the console.
+const ConsoleOrigin = "the console"
+
+// Baseline has the SHA-256 of each file's text, by its name.
+type Baseline map[string]string
 
 // MaxFiles is how many bytes [Files] may have as JSON. A Secret holds 1 MiB.
 const MaxFiles = 900 << 10
@@ -54,6 +64,23 @@ type File struct {
 
 // Version changes with the files.
 func (f Files) Version() string { return fmt.Sprintf("%.8x", sha256.Sum256(f.JSON())) }
+
+// Baseline returns the digests of the files.
+func (f Files) Baseline() Baseline {
+	digests := Baseline{}
+	for _, file := range f.Files {
+		digests[file.Name] = fmt.Sprintf("%x", sha256.Sum256([]byte(file.Text)))
+	}
+	return digests
+}
+
+// Find returns the file of a name.
+func (f Files) Find(name string) (_ File, found bool) {
+	if i := slices.IndexFunc(f.Files, func(file File) bool { return file.Name == name }); i >= 0 {
+		return f.Files[i], true
+	}
+	return File{}, false
+}
 
 // JSON is the value of [FilesKey].
 func (f Files) JSON() []byte {

@@ -64,6 +64,8 @@ type Site struct {
 	Logins map[string][]byte
 	// LoginAdvice says how the project gets a login that it lacks; empty: by `podman login`.
 	LoginAdvice string
+	// MissingAdvice goes on from the name of a file that Files lacks; empty: it does not exist, and is to be created.
+	MissingAdvice string
 }
 
 // HostPath is what the peers have under one path, by the name of the peer. A peer that has nothing there is left out.

@@ -41,7 +41,7 @@ func newSupervisor(p *Peer) (*supervise.Supervisor, error) {
 func newErrands(p *Peer, as *caller.Caller) *errands.Routes {
 	server, dir := fmt.Sprintf("https://127.0.0.1:%d", p.cfg.Ports.API), filepath.Join(p.cfg.DataDir, "errands")
 	return errands.New(errands.Config{
-		As: as, Log: p.log.With("component", "delivery"),
+		As: as, Do: p.remote.Do, DataDir: p.cfg.DataDir, Log: p.log.With("component", "delivery"),
 		Run: func(ctx context.Context, e errand.Errand, api http.Handler) (errand.Outcome, error) {
 			return p.sources.Errand(ctx, dir, e, api)
 		},

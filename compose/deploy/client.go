@@ -59,6 +59,8 @@ type Project struct {
 	edited *string
 	// unedited: the files are the stored ones.
 	unedited bool
+	// settledFiles is the version of the stored files whose edit from the console `up` may replace.
+	settledFiles string
 	// told are the findings that were reported. A dry run and the write after it get the same warnings.
 	told sync.Map
 	// stale: the peer has answered without quorum.

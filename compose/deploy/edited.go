@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
@@ -137,7 +137,7 @@ func (u *upgrade) missingFiles() (found []compose.Finding) {
 	for _, s := range u.plan.Services {
 		for _, mount := range u.model.Services[s.Name].Volumes {
 			source, relative := mount.Extensions[compose.RelativeSource].(string)
-			_, err := os.Stat(mount.Source)
+			_, err := fs.Stat(u.survey.Site.Files, strings.TrimPrefix(mount.Source, "/"))
 			if relative && errors.Is(err, fs.ErrNotExist) && !u.hasData(source) && !u.isWritten(mount.Source) {
 				found = append(found, refusal(servicePath(s.Name)+".volumes",
 					"%s is not among the files: add it, or remove the mount", source))

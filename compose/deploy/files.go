@@ -1,9 +1,11 @@
 package deploy
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,6 +29,9 @@ const editedByAnnotation = projectdir.EditedByAnnotation
 // ErrEditedMeanwhile is the error for an edit of files that are no longer the stored ones. Nothing was changed.
 var ErrEditedMeanwhile = errors.New("somebody has changed the project's files since they were read: " +
 	"read them again, and repeat the edit")
+
+var errEditedDuringUp = errors.New("the project was edited in the console just now, and no service was changed: " +
+	"run `up` again")
 
 var errForeignFiles = fmt.Errorf("the namespace has a Secret %s that is not the project's: rename it", compose.FilesName)
 
@@ -56,7 +61,12 @@ func (u *upgrade) storeFiles(ctx context.Context) error {
 		files.Files = slices.DeleteFunc(slices.Clone(files.Files), u.isOnlyLive)
 	}
 	err := u.writeFiles(ctx, files)
-	if err != nil && u.edited == nil {
+	if err == nil && u.edited == nil && u.client.DataDir != "" && len(files.Files) > 0 {
+		if err := projectdir.Register(u.client.DataDir, u.Namespace, u.model.WorkingDir, u.options.Console.OtherEnvFile); err != nil {
+			u.warn("", "edits in the console will not reach this directory: %v", err)
+		}
+	}
+	if err != nil && u.edited == nil && !errors.Is(err, errEditedDuringUp) {
 		u.warn("", "the console cannot show this project's files: %v", err)
 		return nil
 	} else if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
@@ -80,10 +90,19 @@ func (u *upgrade) writeFiles(ctx context.Context, files compose.Files) error {
 	secret, err := u.storedFiles(ctx)
 	if err != nil || secret == nil && len(files.Files) == 0 {
 		return err
-	} else if len(files.Files) == 0 {
+	}
+	if u.edited == nil && secret != nil {
+		if _, _, edited := u.consoleEdit(secret); edited && string(secret.Data[compose.VersionKey]) != u.settledFiles {
+			return errEditedDuringUp
+		}
+	}
+	if len(files.Files) == 0 {
 		return u.delete(ctx, kindSecret, secret, nil)
 	}
 	data := map[string][]byte{compose.FilesKey: files.JSON(), compose.VersionKey: []byte(files.Version())}
+	if baseline := u.nextBaseline(secret, files); u.edited != nil && baseline != nil {
+		data[compose.BaselineKey] = baseline
+	}
 	changes := len(u.leaving) > 0 || slices.ContainsFunc(u.changes, func(c *change) bool { return c.action != keep })
 	if changes {
 		data[compose.UnfinishedKey] = []byte{}
@@ -92,8 +111,7 @@ func (u *upgrade) writeFiles(ctx context.Context, files compose.Files) error {
 	case secret == nil:
 		secret = &v1.Secret{ObjectMeta: metav1.ObjectMeta{Name: compose.FilesName}, Type: filesType, Data: data}
 		secret, err = secrets.Create(ctx, secret, metav1.CreateOptions{FieldManager: applier})
-	case changes || len(secret.Data) != len(data) || string(secret.Data[compose.VersionKey]) != files.Version(),
-		secret.Annotations[editedByAnnotation] != "":
+	case changes || !maps.EqualFunc(secret.Data, data, bytes.Equal) || secret.Annotations[editedByAnnotation] != "":
 		secret.Data = data
 		delete(secret.Annotations, editedByAnnotation)
 		secret, err = secrets.Update(ctx, secret, metav1.UpdateOptions{FieldManager: applier})

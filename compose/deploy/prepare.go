@@ -140,10 +140,14 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 	if err := u.declare(ctx); err != nil {
 		return nil, err
 	}
+	u.keepSentFiles()
 	if err := u.translate(ctx); err != nil {
 		return nil, err
 	}
 	if err := u.checkNamesake(ctx); err != nil {
+		return nil, err
+	}
+	if err := u.checkConsoleEdits(); err != nil {
 		return nil, err
 	}
 	for _, s := range u.plan.Services { // those that share their pods

@@ -36,7 +36,8 @@ type UpOptions struct {
 	Attach *LogOptions
 	// Files, if not nil, are stored with the project before anything else of it changes. If they have none, those of an
 	// earlier `up` are deleted.
-	Files *compose.Files
+	Files   *compose.Files
+	Console ConsoleOptions
 	// Folders, if not "", changes the project's [compose.Folders.Mode]. Otherwise an absolute path that has data becomes a
 	// live folder only if Agrees, which may be nil, says so. It may also be [compose.ImportedFolders] or
 	// [compose.RemoteFolders].

@@ -63,7 +63,7 @@ func (m *mounting) read(name string) ([]byte, ownership, error) {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, ownership{}, fmt.Errorf("%s does not exist: create it", name)
+		return nil, ownership{}, fmt.Errorf("%s %s", name, cmp.Or(m.site.MissingAdvice, "does not exist: create it"))
 	case errors.Is(err, fs.ErrPermission):
 		return nil, ownership{}, fmt.Errorf("%s cannot be read by this user: run `up` as root", name)
 	case err != nil:

@@ -16,6 +16,7 @@ import (
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
 	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/delivery"
@@ -23,12 +24,8 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery/errand"
 )
 
-const (
-	// origin stands for the files' directory in the project's record.
-	origin = "the console"
-	// startTime is how long an errand waits for containers. They go on starting without it.
-	startTime = 2 * time.Minute
-)
+// startTime is how long an errand waits for containers. They go on starting without it.
+const startTime = 2 * time.Minute
 
 // project is one errand for the Compose project of a namespace.
 type project struct {
@@ -47,10 +44,12 @@ func (p *project) do(ctx context.Context, verb string, request errand.Project) (
 	if err != nil {
 		return outcome, err
 	}
+	if verb == errand.Update || request.Base != "" && record.Labels[delivery.SourceLabel] == "" {
+		p.directory = record.Data["directory"] // the files are still those of that directory
+	}
 	if name := record.Data["project"]; verb == errand.Preview || verb == errand.Up {
 		outcome.Changes, err = p.edit(ctx, name, request, verb == errand.Preview)
 	} else if verb == errand.Update {
-		p.directory = record.Data["directory"]
 		outcome, err = p.update(ctx, name)
 	} else {
 		err = p.act(ctx, name, verb)
@@ -105,7 +104,7 @@ func (p *project) checkSource(ctx context.Context, record *corev1.ConfigMap) err
 func (p *project) open(ctx context.Context, name string, dryRun bool) (*deploy.Project, error) {
 	p.name = name
 	return deploy.Client{Config: p.config, DryRun: dryRun, Report: p, Unattended: &deploy.Unattended{
-		Origin: cmp.Or(p.directory, origin),
+		Origin: cmp.Or(p.directory, compose.ConsoleOrigin),
 		Admin:  &facts.Client{Base: p.config.Host, HTTP: &http.Client{Transport: p.config.Transport}},
 		Login:  func(string) ([]byte, error) { return nil, nil },
 

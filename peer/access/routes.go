@@ -131,6 +131,7 @@ func peerRoutes() []route {
 		{"PUT " + v1 + "problems/verdict", both, quiet},
 		{"POST " + v1 + "problems/farewell", both, quiet},
 		{"POST " + v1 + "site/survey", both, quiet},
+		{"POST " + v1 + "compose/directory", peers, audited},
 		{"GET " + v1 + "sources/directories/", peers, quiet}, // at each interval of a Source
 		{"POST " + v1 + "exchange/offers", peers, quiet},
 		{"GET " + v1 + "exchange/turns", peers, quiet},

@@ -30,7 +30,11 @@ type Config struct {
 	Run func(ctx context.Context, e errand.Errand, api http.Handler) (errand.Outcome, error)
 	// Kubeconfig issues one for this peer's port. The user is an administrator for so long.
 	Kubeconfig func(user string, ttl time.Duration) ([]byte, error)
-	Log        *slog.Logger
+	// Do sends a request to a peer, as for peerhttp.Named.
+	Do func(peer string, _ *http.Request) (*http.Response, error)
+	// DataDir is this peer's.
+	DataDir string
+	Log     *slog.Logger
 }
 
 // Routes are those of one peer.
@@ -48,6 +52,7 @@ func (rt *Routes) Register(mux *http.ServeMux) {
 		outcome, err := rt.compose(r)
 		caller.Reply(w, outcome, err)
 	})
+	mux.Handle("POST "+directoryPath, caller.Answer(rt.editDirectory))
 	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/sources", func(w http.ResponseWriter, r *http.Request) {
 		outcome, err := rt.addSource(r)
 		caller.Reply(w, outcome, err)
@@ -78,6 +83,9 @@ func (rt *Routes) compose(r *http.Request) (none errand.Outcome, _ error) {
 	}
 	if err := e.Project.Validate(); err != nil {
 		return none, caller.BadRequest("%w", err)
+	}
+	if e.Verb == errand.Preview || e.Verb == errand.Up {
+		return rt.runEdit(r, e)
 	}
 	return rt.run(r, e)
 }

@@ -8,9 +8,12 @@ import (
 	"os"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"github.com/rundigitalplatform/rookery/compose/deploy"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
@@ -80,5 +83,20 @@ func (s *session) restartAsker(ctx context.Context) func(string, []string) bool 
 	return func(path string, projects []string) bool {
 		return s.yes || isYes(s.ask(ctx, fmt.Sprintf("Replicate %s, and share it with %s? Their services have parts of it, "+
 			"and are down while it is copied. [y/N] ", printable.Text(path), strings.Join(projects, ", "))))
+	}
+}
+
+// consoleOptions returns [deploy.UpOptions.Console]. --yes discards no edit: scripts have it for other questions.
+func (s *session) consoleOptions(ctx context.Context, model *types.Project, discard bool) deploy.ConsoleOptions {
+	return deploy.ConsoleOptions{
+		OtherEnvFile: len(s.files.EnvFiles) > 0 || model.Environment["COMPOSE_ENV_FILES"] != "" ||
+			isSet(model, consts.ComposeDisableDefaultEnvFile),
+		Discards: func(edit *deploy.EditedError) bool {
+			if discard {
+				s.report().line("Warning: this undoes an edit that was made in the console")
+				return true
+			}
+			return s.canAsk() && isYes(s.ask(ctx, "Warning: "+printable.Text(edit.Summary())+"Undo that edit? [y/N] "))
+		},
 	}
 }

@@ -28,6 +28,7 @@ type upFlags struct {
 	attach, noAttach            []string
 	attachDependencies          bool
 	abortOnExit, abortOnFailure bool
+	discardEdits                bool
 	exitCodeFrom                string
 }
 
@@ -73,6 +74,7 @@ func (u *upFlags) run(c *cobra.Command, s *session, args []string) error {
 	u.RemoveOrphans = u.RemoveOrphans || !c.Flags().Changed("remove-orphans") && isSet(model, "COMPOSE_REMOVE_ORPHANS")
 	u.IgnoreOrphans = isSet(model, "COMPOSE_IGNORE_ORPHANS")
 	u.Files, u.Agrees, u.Restarts = s.collect(model), s.asker(c.Context(), s.yes), s.restartAsker(c.Context())
+	u.Console = s.consoleOptions(c.Context(), model, u.discardEdits)
 	u.Started = func(plan *compose.Plan) { s.tellSurvival(c.Context(), plan) }
 	if u.detach || u.Wait.Healthy || u.NoStart || s.dryRun {
 		return project.Up(c.Context(), model, u.UpOptions)
@@ -92,6 +94,7 @@ func (u *upFlags) addCreateFlags(f *pflag.FlagSet, s *session) {
 	u.images.addFlags(f)
 	f.BoolVar(&u.images.NoBuild, "no-build", false, "build no image, even if one is missing")
 	foldersFlag(f, &u.Folders)
+	f.BoolVar(&u.discardEdits, "discard-edits", false, "undo the edits in the console that these files lack")
 	f.BoolVarP(&s.yes, "yes", "y", false, "do not ask before replicating new absolute paths, or giving more of the machine")
 }
 

@@ -47,20 +47,9 @@ func (n *namespace) addFiles(p *Project) {
 		return
 	}
 	p.EditedBy, p.composeFiles, p.profiles = secret.Annotations[EditedByAnnotation], stored.Compose, stored.Profiles
-	var declared declarations
+	declared := declarationsOf(stored)
 	for _, f := range stored.Files {
-		if slices.Contains(stored.Compose, f.Name) || len(stored.Compose) == 0 && strings.Contains(f.Name, "compose.") {
-			declared.add(f)
-		}
-	}
-	for _, f := range stored.Files {
-		mode := fs.FileMode(0o644) // a mounted file is stored only if all may read it, and its container may have to
-		if f.Executable {
-			mode = 0o755
-		} else if slices.Contains(declared.private, f.Name) || f.Name == ".env" {
-			mode = 0o600
-		}
-		p.Files = append(p.Files, File{Name: f.Name, Content: []byte(f.Text), Mode: mode})
+		p.Files = append(p.Files, File{Name: f.Name, Content: []byte(f.Text), Mode: declared.modeOf(f)})
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(declared.needed))) {
 		if !slices.ContainsFunc(p.Files, func(f File) bool { return f.Name == name }) {
@@ -160,6 +149,25 @@ type declarations struct {
 	private []string          // the Compose files themselves, and env files
 	needed  []string          // env files that are required, and Compose files that are included or extended
 	objects map[string]string // the name of the secret or config that is made from each
+}
+
+func declarationsOf(stored compose.Files) (d declarations) {
+	for _, f := range stored.Files {
+		if slices.Contains(stored.Compose, f.Name) || len(stored.Compose) == 0 && strings.Contains(f.Name, "compose.") {
+			d.add(f)
+		}
+	}
+	return d
+}
+
+// modeOf is the mode with which a stored file is created.
+func (d declarations) modeOf(f compose.File) fs.FileMode {
+	if f.Executable {
+		return 0o755
+	} else if slices.Contains(d.private, f.Name) || f.Name == dotEnv {
+		return 0o600
+	}
+	return 0o644 // a mounted file is stored only if all may read it, and its container may have to
 }
 
 func (d *declarations) add(f compose.File) {

@@ -1,5 +1,6 @@
 // Package projectdir makes the directory of a Compose project again from what the cluster has of it. The restore of a
-// site and `compose config --write-to` use it. It reads no Compose file beyond a few keys, so the daemon may link it.
+// site and `compose config --write-to` use it. It also makes the console's edits in a directory that exists. It reads no
+// Compose file beyond a few keys, so the daemon may link it.
 package projectdir
 
 import (

@@ -55,8 +55,7 @@ function Stored({ project, stored, home }: { project: ProjectState; stored: Stor
       )}
       {stored && directory.startsWith("/") && (
         <Note tone="idle">
-          These are copies from <code>{directory}</code>. An edit here does not change that directory, and the
-          next <code>rookery compose up</code> there replaces it.
+          These files are from <code>{directory}</code>. Review says whether your edit is written there too.
         </Note>
       )}
       {stored && stored.unfinished === undefined && !!services.value?.length && <Drift namespace={namespace} stored={untouched} />}
