@@ -60,6 +60,9 @@ type Site struct {
 	PodSecurity string
 	// RawSockets: the namespace allows them in spite of that level.
 	RawSockets bool
+	// WithoutTimeZone: the project is up, and no service mounts its machine's time zone. Under Pod Security, earlier
+	// versions left such mounts out, and to add them would recreate containers whose files have not changed.
+	WithoutTimeZone bool
 	// Logins are the contents of imagePullSecrets, by the name of the Secret.
 	Logins map[string][]byte
 	// LoginAdvice says how the project gets a login that it lacks; empty: by `podman login`.

@@ -193,7 +193,7 @@ func New(cfg Config) (admission.Interface, error) {
 	chain, err := plugins.NewFromPlugins(order, config, admission.PluginInitializers{
 		initializer.New(cfg.Client, nil, cfg.Informers, cfg.Authorizer, utilfeature.DefaultFeatureGate, compatibility.NewEffectiveVersionFromString(cfg.KubernetesVersion, "", ""), cfg.Life.Done(), nil),
 		quotaInitializer{quotas},
-	}, admission.Decorators{})
+	}, admission.DecoratorFunc(allowTimeZone))
 	if err != nil {
 		return nil, fmt.Errorf("build admission plugins: %w", err)
 	}

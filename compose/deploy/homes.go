@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/objects/hostpath"
 	"github.com/rundigitalplatform/rookery/compose/survey"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
@@ -119,4 +120,11 @@ func (p *Project) startAtHome(ctx context.Context, live *object, w *workload, af
 		return err
 	}
 	return p.setStopped(ctx, w, false)
+}
+
+// withoutTimeZone is [compose.Site.WithoutTimeZone].
+func (s *snapshot) withoutTimeZone() bool {
+	return len(s.workloads) > 0 && !slices.ContainsFunc(s.workloads, func(w *workload) bool {
+		return len(hostpath.TimeZoneVolumes(w.template.Annotations, &w.template.Spec)) > 0
+	})
 }

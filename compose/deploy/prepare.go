@@ -97,6 +97,7 @@ func (c Client) Plan(ctx context.Context, model *types.Project) (*compose.Plan, 
 		}
 		if live, err := p.snapshot(ctx); err == nil {
 			found.Observe(live.homes())
+			found.Site.WithoutTimeZone = live.withoutTimeZone()
 		} else if !apierrors.IsForbidden(err) {
 			return nil, err
 		}
@@ -231,6 +232,7 @@ func (u *upgrade) translate(ctx context.Context) error {
 	}
 	u.survey.Observe(u.before.homes())
 	u.survey.Site.Several = u.before.shapes(u.model, u.survey.Site.Nodes)
+	u.survey.Site.WithoutTimeZone = u.before.withoutTimeZone()
 	if u.plan == nil {
 		if err := u.decideFolders(ctx); err != nil {
 			return err

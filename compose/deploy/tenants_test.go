@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"os"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -13,6 +14,8 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/survey"
 	"github.com/rundigitalplatform/rookery/compose/translate"
+	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -102,4 +105,33 @@ func TestAClaimGetsNoMoreThanTheFilesMount(t *testing.T) {
 	u.claim("services: {web: {image: a, volumes: ['..:/all']}}")
 	u.fails(u.up("services: {web: {image: a, volumes: ['./data:/data']}}", UpOptions{}), "which the files do not mount")
 	u.wantNoWrites()
+}
+
+func TestAConfinedProjectReadsTheTimeZoneAndNoMore(t *testing.T) {
+	t.Parallel()
+	createNamespace(t, "tenant-zone", map[string]string{podoptions.EnforceLabel: "baseline"})
+	u := newUser(t, "tenant-zone")
+	const text = "services: {web: {image: a, volumes: ['/etc/localtime:/etc/localtime:ro']}}"
+	u.must(u.up(text, UpOptions{}))
+	u.must(u.up(text, UpOptions{}))
+	u.wantNoWrites()
+	template := u.look().workloads[0].template
+	needs, err := confinement.NeedsOf([]confinement.Workload{{Kind: "deployment", Name: "web", Template: &template}})
+	if u.must(err); len(needs.Machine) > 0 || !needs.TimeZone {
+		t.Errorf("it needs %+v", needs)
+	}
+	for what, spoil := range map[string]func(*v1.Pod){
+		"another path": func(pod *v1.Pod) { pod.Spec.Volumes[0].HostPath.Path = "/etc/shadow" },
+		"writable":     func(pod *v1.Pod) { pod.Spec.Containers[0].VolumeMounts[0].ReadOnly = false },
+		"created":      func(pod *v1.Pod) { pod.Spec.Volumes[0].HostPath.Type = new(v1.HostPathFileOrCreate) },
+		"required":     func(pod *v1.Pod) { delete(pod.Annotations, podoptions.Annotation) },
+	} {
+		own := template.DeepCopy()
+		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "other", Annotations: own.Annotations}, Spec: own.Spec}
+		spoil(pod)
+		_, err := admin.CoreV1().Pods(u.name).Create(t.Context(), pod, metav1.CreateOptions{})
+		if err == nil || !strings.Contains(err.Error(), "hostPath volumes") {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
 }

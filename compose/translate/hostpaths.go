@@ -52,9 +52,9 @@ func (m *mounting) mountHostPath(u user, source string) *v1.VolumeMount {
 		m.refuse(u.mount.key, "%q is not a path of a Linux machine: write one that begins with / or ./", u.mount.Source)
 		return nil
 	}
-	if m.confined() && slices.Contains([]string{"/etc/localtime", "/etc/timezone", "/etc/TZ"}, source) {
-		m.warn(u.mount.key, "%s is not mounted, because the namespace enforces Pod Security: for local time, set the "+
-			"variable TZ", source)
+	if m.confined() && hostpath.IsTimeZone(source) && (!u.mount.ReadOnly || m.site.WithoutTimeZone) {
+		m.warn(u.mount.key, "%s is not mounted, because the namespace enforces Pod Security. For local time, set the "+
+			"variable TZ; or mount it with :ro, and run `down` before the next `up`", source)
 		return nil
 	}
 	if source == "/run" || source == "/var/run" {

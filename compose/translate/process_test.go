@@ -138,7 +138,7 @@ func TestProcessInConfinedNamespace(t *testing.T) {
 	for _, key := range []string{"devices", "sysctls", "ulimits.memlock"} {
 		o.wantFinding(compose.Refusal, "services.a."+key, `level "baseline"`)
 	}
-	site.RawSockets = true
+	site.RawSockets, site.WithoutTimeZone = true, true
 	o = translatedAt(t, site, withKeys(`volumes: ["/etc/localtime:/etc/localtime:ro"]`))
 	o.wantFinding(compose.Warning, "services.a.volumes", "set the variable TZ")
 	if !o.options("a").Container("a").RawSockets {

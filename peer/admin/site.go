@@ -12,6 +12,10 @@ import (
 type Site interface {
 	Survey(ctx context.Context, peer string, q facts.Question) []facts.Peer
 	Pull(ctx context.Context, peer string, p facts.Pull) (facts.Image, error)
+}
+
+// imageRemover is a [Site] whose peers remove images on request.
+type imageRemover interface {
 	Remove(ctx context.Context, peer string, r facts.Removal) (facts.Removed, error)
 }
 
@@ -32,10 +36,14 @@ func (s *Server) handleSite(mux *http.ServeMux) {
 			s.reply(w, image, err)
 		}
 	})
+	remover, removes := s.Site.(imageRemover)
+	if !removes {
+		return
+	}
 	mux.HandleFunc("POST "+facts.RemovePath, func(w http.ResponseWriter, r *http.Request) {
 		var removal facts.Removal
 		if s.decodeQuestion(w, r, &removal) {
-			removed, err := s.Site.Remove(r.Context(), r.URL.Query().Get("peer"), removal)
+			removed, err := remover.Remove(r.Context(), r.URL.Query().Get("peer"), removal)
 			s.reply(w, removed, err)
 		}
 	})

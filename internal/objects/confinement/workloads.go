@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -21,6 +22,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/hostpath"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -90,6 +92,8 @@ type Needs struct {
 	Machine []string
 	// RawSockets: they need [podoptions.RawSocketsAnnotation], as Compose services from before the level do.
 	RawSockets bool
+	// TimeZone: they have [hostpath.TimeZoneVolumes], which earlier versions refuse under that level.
+	TimeZone bool
 }
 
 // NeedsOf judges workloads as admission would judge their next pods.
@@ -106,7 +110,10 @@ func NeedsOf(workloads []Workload) (needs Needs, _ error) {
 		}
 		beyond := options.WithoutRawSockets().BeyondBaseline()
 		needs.RawSockets = needs.RawSockets || len(options.BeyondBaseline()) > len(beyond)
-		results := checks.EvaluatePod(baseline, &w.Template.ObjectMeta, &w.Template.Spec)
+		spec, zones := w.Template.Spec, hostpath.TimeZoneVolumes(w.Template.Annotations, &w.Template.Spec)
+		spec.Volumes = slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool { return slices.Contains(zones, v.Name) })
+		needs.TimeZone = needs.TimeZone || len(zones) > 0
+		results := checks.EvaluatePod(baseline, &w.Template.ObjectMeta, &spec)
 		if found := policy.AggregateCheckResults(results); !found.Allowed {
 			beyond = append(beyond, found.ForbiddenDetail())
 		}

@@ -83,7 +83,7 @@ func (a asked) obstacles(namespace *corev1.Namespace, rules confinement.Rules) (
 		all = append(all, "it has the label "+podoptions.EnforceLabel+"=privileged")
 	}
 	for _, peer := range a.site.Peers() {
-		if peer.OtherVersion && needs.RawSockets && !confinement.Enforced(namespace) {
+		if peer.OtherVersion && (needs.RawSockets || needs.TimeZone) && !confinement.Enforced(namespace) {
 			all = append(all, peer.Name+" runs another version, and might refuse its Compose services until the upgrade is done")
 		}
 	}
