@@ -52,7 +52,7 @@ func (rt *Routes) Register(mux *http.ServeMux) {
 		outcome, err := rt.compose(r)
 		caller.Reply(w, outcome, err)
 	})
-	mux.Handle("POST "+directoryPath, caller.Answer(rt.editDirectory))
+	mux.Handle(directoryRoute, caller.Answer(rt.editDirectory))
 	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/sources", func(w http.ResponseWriter, r *http.Request) {
 		outcome, err := rt.addSource(r)
 		caller.Reply(w, outcome, err)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,20 +25,20 @@ import (
 )
 
 const (
-	// directoryPath is where a peer asks another to make an edit in a project's directory.
-	directoryPath = "/rookery/v1/compose/directory"
+	// directoryRoute is where a peer asks another to make an edit in a project's directory.
+	directoryRoute = "POST /rookery/v1/compose/directory"
 	// writeTime is how long that peer has: the directory may be on a disk that hangs.
 	writeTime = 20 * time.Second
 )
 
-// directoryEdit is the body for directoryPath.
+// directoryEdit is the body for directoryRoute.
 type directoryEdit struct {
 	Namespace, Directory string
 	projectdir.Edit
 	DryRun bool
 }
 
-// editDirectory answers directoryPath.
+// editDirectory answers directoryRoute.
 func (rt *Routes) editDirectory(r *http.Request) (any, error) {
 	var e directoryEdit
 	if err := caller.Read(r, &e); err != nil {
@@ -133,7 +134,8 @@ func (w *writeBack) carryOut(ctx context.Context, peer peerhttp.Client) error {
 			return errors.New("the project's files were changed again")
 		}
 	}
-	switch err := peer.Call(ctx, http.MethodPost, directoryPath, w.directoryEdit, nil); {
+	method, path, _ := strings.Cut(directoryRoute, " ")
+	switch err := peer.Call(ctx, method, path, w.directoryEdit, nil); {
 	case peerhttp.Status(err) == http.StatusNotFound:
 		return fmt.Errorf("%s runs an earlier version", w.peer)
 	case err != nil && peerhttp.Status(err) == 0:

@@ -60,7 +60,12 @@ func TestOnlyAnAdministratorsEditIsWritten(t *testing.T) {
 	root := &user.DefaultInfo{Name: "root", Groups: []string{user.SystemPrivilegedGroup}}
 	must(client.RbacV1().ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{
 		ObjectMeta: metav1.ObjectMeta{Name: "jane"}, Subjects: []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: "jane"}},
-		RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "system:aggregate-to-edit"},
+		RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "jane"},
+	}, create))
+	must(client.RbacV1().ClusterRoles().Create(ctx, &rbacv1.ClusterRole{
+		ObjectMeta: metav1.ObjectMeta{Name: "jane"}, Rules: []rbacv1.PolicyRule{{
+			APIGroups: []string{"", "apps"}, Resources: []string{"configmaps", "secrets", "deployments"}, Verbs: []string{"get", "create"},
+		}},
 	}, create))
 	for _, c := range []struct{ namespace, verb, says, text string }{
 		{"written", "up", "is also written", "new"},
