@@ -134,7 +134,7 @@ func (s *copySite) logins(t *testing.T) {
 	digest := must(s.reg.Push("secret/app:1", randomImage(t, "x:1", 1000, nil)))(t)
 	id := must(s.a.Pull(ctx, ref, login))(t).ID
 	use := s.ran(t, ref, s.at+"/secret/app@"+digest)
-	if err := s.b.Copy(ctx, use, nil, true); !errors.Is(err, images.ErrNoPeer) {
+	if err := s.b.Copy(ctx, use, nil, true); !errors.Is(err, images.ErrNoPeer) || !strings.Contains(err.Error(), "login") {
 		t.Errorf("without the login: %v", err)
 	}
 	if err := s.b.Copy(ctx, use, login, true); err != nil {

@@ -19,17 +19,26 @@ import (
 // Why an image is not copied, in words for the user.
 var (
 	ErrNoRoom = errors.New("there is no room on the disk")
-	ErrNoPeer = errors.New("no peer that answers has the image that the workload last ran")
+	ErrNoPeer = errors.New("no peer has offered the image that the workload last ran")
 	// ErrArchitecture is final for that image.
 	ErrArchitecture = errors.New("it is for another architecture")
 	// ErrRegistry wraps the failure of a pull for this peer's architecture.
 	ErrRegistry = errors.New("another architecture needs the registry")
 )
 
+// UnaskedError is a [runtime.ErrNotFound] that names the peers which have not said whether they have an image.
+type UnaskedError []string
+
+func (e UnaskedError) Error() string {
+	return strings.Join(e, " and ") + " gave no answer in time, or an unusable one, and may have it"
+}
+
+func (UnaskedError) Unwrap() error { return runtime.ErrNotFound }
+
 // Finder is what [Sources] can do beside, to copy the very image that a workload ran.
 type Finder interface {
 	// Find asks the other peers for [Wanted.Ran]. An image for this machine comes before one of another architecture.
-	// [runtime.ErrNotFound] if none has it.
+	// [runtime.ErrNotFound] if none offers it, which may be an [UnaskedError].
 	Find(ctx context.Context, w Wanted) (Found, error)
 	// HasPlatform asks a registry whether name, a full one by digest, is an index with an image for this machine.
 	HasPlatform(ctx context.Context, name string, auth *runtime.RegistryAuth) (bool, error)
@@ -126,8 +135,10 @@ func (m *Manager) bring(ctx context.Context, o order) (runtime.Image, error) {
 		w.Logins = append(w.Logins, loginOf(&o.logins[i]))
 	}
 	found, err := finder.Find(ctx, w)
-	if err != nil {
-		return runtime.Image{}, ErrNoPeer
+	if unasked, is := errors.AsType[UnaskedError](err); is {
+		return runtime.Image{}, fmt.Errorf("%w; %w", ErrNoPeer, unasked)
+	} else if err != nil {
+		return runtime.Image{}, fmt.Errorf("%w; those that answer lack it, or keep it for pods with its registry's login", ErrNoPeer)
 	}
 	m.mu.Lock()
 	if r := m.book.Runs[o.key()]; r != nil && r.Image == o.ran && r.Prior != found.ID {

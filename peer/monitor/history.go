@@ -71,7 +71,7 @@ func (h *history) record(v verdict) error {
 	news := map[string]admin.Problem{}
 	for _, p := range v.Problems {
 		if raised(p) && counts(p) {
-			news[p.ID] = p
+			news[p.ID] = v.attributed(p)
 		}
 	}
 	for i := range h.file.Problems {
@@ -93,9 +93,7 @@ func (h *history) record(v verdict) error {
 		}
 	}
 	for _, p := range news {
-		if p.Ended = (time.Time{}); !v.Quorum {
-			p.What += " (as seen from " + v.Judge + ")"
-		}
+		p.Ended = time.Time{}
 		h.file.Problems, h.dirty = append(h.file.Problems, p), true
 	}
 	if !h.dirty {
@@ -106,6 +104,16 @@ func (h *history) record(v verdict) error {
 	}
 	h.file.Problems = pruned(h.file.Problems, v.At)
 	return h.write()
+}
+
+// attributed says whose view a problem is, if that peer had no quorum: it may itself have been the one that was cut off.
+func (v verdict) attributed(p admin.Problem) admin.Problem {
+	if !v.Quorum {
+		if p.What += " (as seen from " + v.Judge + ")"; p.Story != "" {
+			p.Story = v.Judge + " was cut off from the majority, or that was down. As it saw it: " + p.Story
+		}
+	}
+	return p
 }
 
 // tellsMore compares two stories of one problem. The later may tell less: a judge that restarts forgets what has moved.

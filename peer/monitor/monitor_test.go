@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -435,4 +436,17 @@ func TestACrashSoonAfterARestartIsRaised(t *testing.T) {
 		w.pass(35 * time.Second)
 		w.raised("peer/a/away")
 	})
+}
+
+func TestHistorySaysWhoseStoryALostQuorumIs(t *testing.T) {
+	h := &history{path: filepath.Join(t.TempDir(), "problems.json")}
+	for _, story := range []string{"", "h1 and h3 do not answer."} {
+		lost := admin.Problem{ID: admin.QuorumID, What: "there is no quorum", Story: story}
+		if err := h.record(verdict{Judge: "h2", Problems: []admin.Problem{lost}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if all := h.list(); len(all) != 1 || !strings.HasPrefix(all[0].Story, "h2 was cut off") {
+		t.Errorf("the history has %+v", all)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	goruntime "runtime"
+	"slices"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
@@ -43,16 +44,25 @@ type offered struct {
 
 // ask returns the offers of other peers, the quickest first; those for another architecture apart.
 func (x *Exchange) ask(ctx context.Context, w images.Wanted) (out, foreign []offered) {
+	out, foreign, _ = x.askAll(ctx, w)
+	return out, foreign
+}
+
+// askAll is ask that also names the peers which have failed to answer. These are complete only if there is no offer.
+func (x *Exchange) askAll(ctx context.Context, w images.Wanted) (out, foreign []offered, failed []string) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	peers := x.cfg.Peers(w.Ref)
 	peers = peers[:min(maxAsked, len(peers))]
-	answers := make(chan *offered, len(peers))
+	answers, failures := make(chan *offered, len(peers)), make(chan string, len(peers))
 	for _, peer := range peers {
 		go func() {
 			a, err := x.askOne(ctx, peer, w)
 			if err != nil {
 				x.cfg.Logger.Debug("ask a peer for an image", "peer", peer, "image", w.Ref, "err", err)
+				if peerhttp.Status(err) != http.StatusNotFound {
+					failures <- peer
+				}
 				answers <- nil
 				return
 			}
@@ -72,10 +82,14 @@ func (x *Exchange) ask(ctx context.Context, w images.Wanted) (out, foreign []off
 				}
 			}
 		case <-enough:
-			return out, foreign
+			return out, foreign, nil
 		}
 	}
-	return out, foreign
+	for len(failures) > 0 {
+		failed = append(failed, <-failures)
+	}
+	slices.Sort(failed)
+	return out, foreign, failed
 }
 
 func (x *Exchange) askOne(ctx context.Context, peer string, w images.Wanted) (a offered, err error) {

@@ -16,11 +16,13 @@ var _ images.Finder = (*Exchange)(nil)
 
 // Find implements [images.Finder].
 func (x *Exchange) Find(ctx context.Context, w images.Wanted) (images.Found, error) {
-	offers, foreign := x.ask(ctx, w)
+	offers, foreign, failed := x.askAll(ctx, w)
 	if len(offers) == 0 {
 		offers = foreign
 	}
-	if len(offers) == 0 {
+	if len(offers) == 0 && len(failed) > 0 {
+		return images.Found{}, images.UnaskedError(failed)
+	} else if len(offers) == 0 {
 		return images.Found{}, runtime.ErrNotFound
 	}
 	chosen := offers[0]
