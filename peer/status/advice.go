@@ -19,6 +19,15 @@ func command(verb string, obj metav1.Object, flags ...string) string {
 	return "`rookery " + strings.Join(append([]string{verb, obj.GetName()}, flags...), " ") + "`"
 }
 
+// undoAdvice is a further sentence that says how to take a workload's update back.
+func (c comparison) undoAdvice(w workload, flags ...string) string {
+	undo := command("rollout undo "+strings.ToLower(w.Kind), w.Object, flags...)
+	if c.composed[w.owner()].exists() {
+		return ". To undo the update, take the edit back and run `rookery compose up -d`; or, until the next `up`: " + undo
+	}
+	return ". To undo the update: " + undo
+}
+
 // dismissal says how to end the warning of a Checkpoint.
 func dismissal(cp *checkpoint.Checkpoint) string {
 	return "To dismiss this warning: " + command("delete checkpoint", cp)

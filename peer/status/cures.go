@@ -19,9 +19,7 @@ import (
 
 // objectOf takes a kind as problems name it.
 func objectOf(kind string, obj metav1.Object) admin.Object {
-	if kind == "pod" {
-		kind = "Pod"
-	}
+	kind = cmp.Or(map[string]string{"pod": "Pod", "claim": "PersistentVolumeClaim"}[kind], kind)
 	return admin.Object{Kind: kind, Namespace: obj.GetNamespace(), Name: obj.GetName()}
 }
 

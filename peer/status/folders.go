@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -41,8 +42,9 @@ func (c comparison) unsavedFolders() []admin.Problem {
 		ID: "backup/folders", Severity: admin.Remark,
 		What: fmt.Sprintf("a backup with --one-file-system, or of a disk snapshot, misses the live folder %s:%s%s without an error",
 			first.Peer, first.Path, more),
-		Do: "run `rookery backup schedule DESTINATION`; or name the folder itself in your own backup, and then run " +
-			command("annotate pvc", claims[0], acceptAnnotation+"=true"),
+		Do: "run `rookery backup schedule DESTINATION`; or name the project's folders in your own backup, and then " +
+			fmt.Sprintf("accept their problems: `rookery -n %s annotate pvc -l %s=%s %s=true`",
+				claims[0].Namespace, compose.ClaimLabel, compose.DirectoryClaim, acceptAnnotation),
 	}
 	for _, claim := range claims {
 		if c.Now.Sub(claim.CreationTimestamp.Time) > grace {
@@ -70,9 +72,9 @@ func (c comparison) remoteFolders() (all []admin.Problem) {
 		}
 		all = append(all, c.about("claim", claim, admin.Problem{
 			ID: "remote", Severity: admin.Remark,
-			What: fmt.Sprintf("is on %s, so its folder %s:%s is a network mount: slower, and without SQLite's WAL mode, "+
+			What: fmt.Sprintf("is on %s, so %s:%s is a network mount: slower, and without SQLite's WAL mode, "+
 				"inotify and sockets", volume.Home(pv), f.Peer, f.Path) + c.returnObstacle(claim, f.Peer),
-			Do: fmt.Sprintf(how+": `rookery volumes move %s/%s %[1]s`", f.Peer, claim.Namespace, claim.Name),
+			Do: fmt.Sprintf(how+": `rookery volumes move %s %[1]s`", f.Peer, alias.Name(claim)),
 		}))
 	}
 	return all

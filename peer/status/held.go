@@ -30,7 +30,7 @@ func (c comparison) heldUpdates(sets []workload) (all []admin.Problem) {
 			p.Early, p.Patience = admin.Remark, longTime
 		}
 		if w.GetLabels()[delivery.SourceLabel] == "" { // which would apply it again
-			p.Do += ". To undo the update: " + command("rollout undo "+strings.ToLower(w.Kind), w.Object, c.toRunning(w, held)...)
+			p.Do += c.undoAdvice(w, c.toRunning(w, held)...)
 			p.Cure = admin.Cure{Action: admin.CureUndo, Label: "Undo the update"}
 		}
 		all = append(all, c.about(w.Kind, w.Object, p))

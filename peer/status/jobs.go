@@ -41,11 +41,16 @@ func ended(job *batchv1.Job) *batchv1.JobCondition {
 // job says that a Job has failed, or does not get on. That its pods fail and are tried again is as declared.
 func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 	if end := ended(job); end != nil {
-		return admin.Problem{
+		p := admin.Problem{
 			What: reasoned("has failed", end.Message, c.lastFailure(job)),
 			Do:   failedJobAdvice(job), See: admin.SeeLogs,
 			Cure: failedJobCure(job),
-		}, end.Type == batchv1.JobFailed
+		}
+		if s := c.composed[owner{"Job", job.Namespace, job.Name}]; s.exists() {
+			p.What = reasoned("has failed", cmp.Or(c.lastFailure(job), end.Message))
+			p.Do = "read its log: " + s.command("logs") + "; `rookery compose up -d` in the project's directory runs it again"
+		}
+		return p, end.Type == batchv1.JobFailed
 	}
 	if ptr.Deref(job.Spec.Suspend, false) {
 		return admin.Problem{}, false

@@ -16,17 +16,17 @@ import (
 
 // awaiting names a pod that waits for a Checkpoint, a dependency, or for its health check to pass for the first time;
 // empty: there is none. None has a bound that the pod's spec tells.
-func awaiting(pods ...*corev1.Pod) string {
+func (c comparison) awaiting(pods ...*corev1.Pod) string {
 	for _, pod := range pods {
 		if checkpoint.Gated(pod) {
-			return fmt.Sprintf("pod %s waits for a snapshot or a restore: `rookery -n %s get checkpoints`", pod.Name, pod.Namespace)
+			return fmt.Sprintf("%s waits for a snapshot or a restore: `rookery -n %s get checkpoints`", c.called(pod), pod.Namespace)
 		}
 		if waits := podoptions.Waits(pod); waits != "" {
-			return "pod " + pod.Name + " " + waits
+			return c.called(pod) + " " + waits
 		}
 		for _, s := range pod.Status.ContainerStatuses {
 			if podoptions.StateOf(pod, s.Name).Health == "starting" {
-				return fmt.Sprintf("pod %s waits for the health check of %s to pass", pod.Name, s.Name)
+				return fmt.Sprintf("%s waits for the health check of %s to pass", c.called(pod), s.Name)
 			}
 		}
 	}

@@ -94,7 +94,7 @@ func (o Objects) Problems() []admin.Problem {
 	for _, ns := range o.Namespaces {
 		c.accepting[ns.Name] = accepted(ns)
 	}
-	c.hooks = c.closedWebhooks()
+	c.hooks, c.composed = c.closedWebhooks(), o.composeServices()
 	sets := c.replicated()
 	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(), c.publishedPorts(),
 		c.conditions(), c.sources(), c.unfinishedProjects(), c.orphanedFolders(), c.storage(), c.checkpoints(), c.undone(), c.undeleted(),
@@ -107,6 +107,7 @@ type comparison struct {
 	Objects
 	podsOf, failedOf map[owner][]*corev1.Pod
 	accepting        map[string]bool // namespaces
+	composed         map[owner]service
 	hooks            []webhook
 	asked            *int // how often Events and Revisions were
 }
@@ -144,12 +145,14 @@ func (c comparison) about(kind string, obj metav1.Object, p admin.Problem) admin
 	if obj.GetNamespace() != "" {
 		name = obj.GetNamespace() + "/" + name
 	}
-	p.ID, p.What = strings.TrimSuffix(lower+"/"+name+"/"+p.ID, "/"), kind+" "+name+" "+p.What
+	p.ID, p.What = strings.TrimSuffix(lower+"/"+name+"/"+p.ID, "/"), c.subject(kind, obj)+" "+p.What
 	if p.Redacted != "" {
-		p.Redacted = kind + " " + name + " " + p.Redacted
+		p.Redacted = c.subject(kind, obj) + " " + p.Redacted
 	}
 	p.Object = objectOf(kind, obj)
-	if p.Do == "" {
+	if s := c.composed[owner{kind, obj.GetNamespace(), obj.GetName()}]; p.Do == "" && s.exists() {
+		p.See, p.Do = admin.SeeEvents, s.advice()
+	} else if p.Do == "" {
 		p.See, p.Do = admin.SeeEvents, "check its settings and events: "+command("describe "+lower, obj)
 	}
 	if accepted(obj) || c.accepting[obj.GetNamespace()] {

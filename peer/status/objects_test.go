@@ -251,7 +251,7 @@ func TestObjects(t *testing.T) {
 			o.Claims = append(o.Claims, parse[corev1.PersistentVolumeClaim](`{metadata: {namespace: shop, name: data,
  annotations: {rookery.io/folder: '{"path":"/srv/db","state":"orphaned"}'}}, status: {phase: Bound}}`))
 			o.Pods[0].Spec.Volumes = []corev1.Volume{{VolumeSource: claimref.Source("data")}}
-		}, "claim/shop/data/folder warning hidden: is disconnected from its folder /srv/db"},
+		}, "claim/shop/data/folder warning hidden: is disconnected from /srv/db"},
 		"a claim does not grow": {func(o *Objects) {
 			o.Claims = append(o.Claims, parse[corev1.PersistentVolumeClaim](
 				`{metadata: {namespace: shop, name: data}, spec: {resources: {requests: {storage: 2Gi}}}, status: {phase: Bound, capacity: {storage: 1Gi}}}`))

@@ -18,6 +18,7 @@ import (
 type obstacle struct {
 	reason health.Reason // chooses the advice; may be empty
 	why    string
+	plain  string // why without Kubernetes' name for the reason; empty: why has none
 }
 
 // Reasons that the status of a pod does not have.
@@ -32,7 +33,7 @@ func obstacleOf(pod *corev1.Pod) obstacle {
 	if v.Reason == "" || v.Reason == health.Gated && gatedByUs(pod) {
 		return obstacle{}
 	}
-	return obstacle{v.Reason, reasoned(string(v.Reason), v.Why, v.Detail)}
+	return obstacle{v.Reason, reasoned(string(v.Reason), v.Why, v.Detail), reasoned(v.Why, v.Detail)}
 }
 
 // unreadiness is what is left to say of a pod whose status and events have no reason.
@@ -45,7 +46,7 @@ func unreadiness(pod *corev1.Pod) obstacle {
 		for _, ref := range refs {
 			names = append(names, ref.Name)
 		}
-		return obstacle{missingObject, fmt.Sprintf(`ResourceClaim "%s" not found, or being deleted`, strings.Join(names, `" or "`))}
+		return obstacle{reason: missingObject, why: fmt.Sprintf(`ResourceClaim "%s" not found, or being deleted`, strings.Join(names, `" or "`))}
 	}
 	for _, c := range pod.Status.Conditions {
 		if (c.Type == corev1.ContainersReady || c.Type == corev1.PodReady) && c.Status == corev1.ConditionFalse && c.Message != "" {

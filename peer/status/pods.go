@@ -98,7 +98,8 @@ func lastSeen(e corev1.Event) time.Time {
 // overdue says that a pod which is not Ready has had the time that its start should take. One
 // that has ended, ends, prepares itself in an init container, or is [awaiting] has all the time it wants.
 func overdue(pod *corev1.Pod, now time.Time) bool {
-	if pod.Status.Phase == corev1.PodFailed || pod.DeletionTimestamp != nil || podoptions.Done(pod) || awaiting(pod) != "" {
+	if pod.Status.Phase == corev1.PodFailed || pod.DeletionTimestamp != nil || podoptions.Done(pod) ||
+		(comparison{}).awaiting(pod) != "" {
 		return false
 	}
 	for _, c := range pod.Status.InitContainerStatuses {

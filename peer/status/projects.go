@@ -32,8 +32,8 @@ func (c comparison) orphanedFolders() (all []admin.Problem) {
 			(c.mounted(claim) || len(claimref.Borrowers(claim)) > 0) {
 			all = append(all, c.about("claim", claim, admin.Problem{
 				ID: "folder", Early: admin.Hidden, Patience: settleTime,
-				What: fmt.Sprintf("is disconnected from its folder %s: the claim was restored, "+
-					"or the folder's machine has left the cluster", s.Path),
+				What: fmt.Sprintf("is disconnected from %s: its data was restored, "+
+					"or that path's machine has left the cluster", s.Path),
 				Do: "run `rookery compose up -d --folders=live` in the project's directory, " +
 					"on the peer that should hold the folder",
 			}))

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -126,13 +127,13 @@ func unknown(p admin.Problem) bool {
 // LocalVolumes are the claims whose files are on one machine only. That is as they ask, and so no problem. Those that
 // end with their pod do not count.
 func LocalVolumes(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) []admin.Risk {
-	return volumeRisks(pvs, claims, volume.KindLocal, "claim %s is local: only %s has its files")
+	return volumeRisks(pvs, claims, volume.KindLocal, "%s is local: only %s has its files")
 }
 
 // VolumesOfTwo are the further risks of a site of two peers, which promotes no copy by itself: its replicated volumes.
 func VolumesOfTwo(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) []admin.Risk {
 	return volumeRisks(pvs, claims, volume.KindReplicated,
-		"claim %s would need `rookery volumes promote` if %s failed: two peers without a witness have no automatic failover")
+		"%s would need `rookery volumes promote` if %s failed: two peers without a witness have no automatic failover")
 }
 
 // volumeRisks has a risk for each claim with a volume of that kind. what is a format for the claim and its peer.
@@ -147,7 +148,7 @@ func volumeRisks(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVo
 		if owner := metav1.GetControllerOfNoCopy(claim); owner == nil || owner.Kind != "Pod" {
 			all = append(all, admin.Risk{
 				Peer: home, Object: objectOf("PersistentVolumeClaim", claim),
-				What: fmt.Sprintf(what, claim.Namespace+"/"+claim.Name, home),
+				What: fmt.Sprintf(what, alias.Called(claim), home),
 			})
 		}
 	}

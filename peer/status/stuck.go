@@ -17,11 +17,11 @@ import (
 )
 
 // initialising names an init container of the pods that runs and is no sidecar; empty if there is none.
-func initialising(pods []*corev1.Pod) string {
+func (c comparison) initialising(pods []*corev1.Pod) string {
 	for _, pod := range pods {
 		for i, s := range pod.Status.InitContainerStatuses {
 			if s.State.Running != nil && i < len(pod.Spec.InitContainers) && pod.Spec.InitContainers[i].RestartPolicy == nil {
-				return fmt.Sprintf("pod %s waits for its init container %s", pod.Name, s.Name)
+				return fmt.Sprintf("%s waits for its init container %s", c.called(pod), s.Name)
 			}
 		}
 	}
@@ -35,7 +35,7 @@ func (c comparison) endedLately(of owner) string {
 		return ""
 	}
 	last := slices.MaxFunc(failed, func(a, b *corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
-	return reasoned("pod "+last.Name, last.Status.Reason, last.Status.Message)
+	return reasoned(c.called(last), last.Status.Reason, last.Status.Message)
 }
 
 // failedByOwner has the pods that were created lately and have failed, other than with their machine.
@@ -61,7 +61,7 @@ func (c comparison) terminating(of owner) bool {
 func (c comparison) overdue(of owner) string {
 	for _, pod := range c.Pods {
 		if at := pod.DeletionTimestamp; at != nil && !at.After(c.Now) && pod.Spec.NodeName != "" && ownerOf(pod) == of {
-			return fmt.Sprintf("pod %s is stuck in Terminating on %s", pod.Name, pod.Spec.NodeName)
+			return fmt.Sprintf("%s is stuck in Terminating on %s", c.called(pod), pod.Spec.NodeName)
 		}
 	}
 	return ""
@@ -75,12 +75,16 @@ func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
 		}
 		if o, patience := c.trouble(pod); o.why != "" {
 			if pv := c.volumeAway(pod); pv != nil && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName) || health.Silenced(pod)) {
-				o = obstacle{why: fmt.Sprintf("the files of its claim %s are on %s, which does not answer",
-					pv.Spec.ClaimRef.Name, volume.Home(pv))}
+				o = obstacle{why: fmt.Sprintf("the files of its %s are on %s, which does not answer",
+					c.claimCalled(pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name), volume.Home(pv))}
 			}
 			p := o.problem("pod "+pod.Name+": ", pod)
+			label := "Replace the pod"
+			if s := c.serviceOf(pod); s.exists() {
+				p, label = s.problem(o, pod), "Recreate the container"
+			}
 			if p.Patience = patience; o.reason == health.Exited { // its workload makes another
-				p.Cure = admin.Cure{Action: admin.CureDelete, Label: "Replace the pod", Object: objectOf("Pod", pod)}
+				p.Cure = admin.Cure{Action: admin.CureDelete, Label: label, Object: objectOf("Pod", pod)}
 			}
 			return p, true
 		}
@@ -117,8 +121,9 @@ func (c comparison) cordonedOff(pod *corev1.Pod) (admin.Problem, bool) {
 	}
 	home := volume.Home(pv)
 	return admin.Problem{
-		What: fmt.Sprintf("pod %s: its claim %s is local to %s, which is cordoned", pod.Name, pv.Spec.ClaimRef.Name, home),
-		Do:   "to let " + home + " run pods again: `rookery uncordon " + home + "`", Patience: settleTime,
+		What: fmt.Sprintf("%s: its %s is local to %s, which is cordoned", c.called(pod),
+			c.claimCalled(pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name), home),
+		Do: "to let " + home + " run pods again: `rookery uncordon " + home + "`", Patience: settleTime,
 		Cure: admin.Cure{Action: admin.CureUncordon, Label: "Uncordon " + home, Object: admin.Object{Kind: "Peer", Name: home}},
 	}, true
 }
@@ -135,7 +140,7 @@ func (c comparison) trouble(pod *corev1.Pod) (_ obstacle, patience time.Duration
 	case !ready && obstacleOf(pod).why != "":
 		return obstacleOf(pod), settleTime
 	case restarting(pod, c.Now) != "":
-		return obstacle{health.CrashLoop, restarting(pod, c.Now)}, settleTime
+		return obstacle{reason: health.CrashLoop, why: restarting(pod, c.Now)}, settleTime
 	case ready || !overdue(pod, c.Now):
 		return obstacle{}, 0
 	}
@@ -144,7 +149,7 @@ func (c comparison) trouble(pod *corev1.Pod) (_ obstacle, patience time.Duration
 		patience = rebootTime
 	}
 	if why != "" {
-		return obstacle{warned, why}, patience
+		return obstacle{reason: warned, why: why}, patience
 	}
 	return unreadiness(pod), patience
 }

@@ -142,10 +142,10 @@ func (c comparison) tie(pod *corev1.Pod, w workload) string {
 		}
 		switch pv := find(c.Volumes, func(pv *corev1.PersistentVolume) bool { return pv.Name == claim.Spec.VolumeName }); {
 		case claim.Annotations[volume.FailoverAnnotation] == volume.FailoverWait:
-			return fmt.Sprintf("its claim %s is annotated %s: wait", name, volume.FailoverAnnotation)
+			return fmt.Sprintf("its %s is annotated %s: wait", c.claimCalled(namespace, name), volume.FailoverAnnotation)
 		case pv == nil || volume.Kind(pv) == volume.KindReplicated:
 		case pv.Spec.HostPath != nil || !slices.ContainsFunc(others, func(n *corev1.Node) bool { return storagehelpers.CheckNodeAffinity(pv, n.Labels) == nil }):
-			return fmt.Sprintf("no other machine has a copy of its claim %s", name)
+			return "no other machine has a copy of its " + c.claimCalled(namespace, name)
 		}
 	}
 	return ""

@@ -76,7 +76,7 @@ func (c comparison) workloads(sets []workload) (all []admin.Problem) {
 			}
 			p = c.about(w.Kind, w.Object, c.surgeAdvice(w, p))
 			if p.Cure.Action == admin.CureUndo {
-				p.Do += ". To undo the update: " + command("rollout undo "+strings.ToLower(w.Kind), w.Object)
+				p.Do += c.undoAdvice(w)
 			}
 			all = append(all, p)
 		}
@@ -100,41 +100,45 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 	if w.Held().Reason != "" {
 		w.Failure = "" // the hold is a problem of its own, with the reason
 	}
-	count := fmt.Sprintf("has %d of %d pods ready", min(ready, w.Wanted), w.Wanted)
+	units, rollout := "pods", "rollout"
+	if c.composed[w.owner()].exists() {
+		units, rollout = "containers", "update"
+	}
+	count := fmt.Sprintf("has %d of %d %s ready", min(ready, w.Wanted), w.Wanted, units)
 	p, stuck := c.stuck(pods)
 	switch node, ended := w.Template.Spec.NodeName, c.endedLately(w.owner()); {
 	case stuck && w.updating():
-		p.What = reasoned(count+", and its rollout is not progressing", p.What)
+		p.What = reasoned(count+", and its "+rollout+" is not progressing", p.What)
 	case stuck:
 		p.What = reasoned(count, p.What)
 	case node != "" && w.Wanted > 0 && !slices.ContainsFunc(c.Nodes, func(n *corev1.Node) bool { return n.Name == node }):
 		p = admin.Problem{What: reasoned(count, "its nodeName is "+node+", and there is no such Node"), Patience: settleTime}
 	case ended != "":
-		p = admin.Problem{What: reasoned("has pods that keep failing", ended)}
+		p = admin.Problem{What: reasoned("has "+units+" that keep failing", ended)}
 	case w.Kind == "DaemonSet" && w.Wanted == 0 && w.Object.(*appsv1.DaemonSet).Status.ObservedGeneration > 0:
 		return admin.Problem{Severity: admin.Remark, What: "runs on no machine"}, true
 	case w.Refused != "":
 		p = admin.Problem{What: reasoned(count, w.Refused), Patience: settleTime}
 	case w.Failure != "":
-		p = admin.Problem{What: reasoned(count+", and is not updated", w.Failure, initialising(pods), awaiting(pods...)), Do: retryCure(w.Object)}
+		p = admin.Problem{What: reasoned(count+", and is not updated", w.Failure, c.initialising(pods), c.awaiting(pods...)), Do: retryCure(w.Object)}
 	case !w.Observed:
-		p = admin.Problem{What: reasoned("was changed, but its rollout has not started",
+		p = admin.Problem{What: reasoned("was changed, but its "+rollout+" has not started",
 			c.warning(w.Object)), Early: admin.Hidden, Patience: settleTime}
 	case ready >= w.Wanted || w.updating() && ready > 0:
 		return p, false
 	case int(ready) == len(pods) && !c.terminating(w.owner()):
-		why := cmp.Or(c.warning(w.Object), c.overdue(w.owner()), "the missing pods are not being created")
+		why := cmp.Or(c.warning(w.Object), c.overdue(w.owner()), "the missing "+units+" are not being created")
 		p = admin.Problem{What: reasoned(count, why), Patience: settleTime}
 		// StatefulSets and DaemonSets have no condition for a pod that is refused.
 		if !slices.ContainsFunc(c.events(w.Object), func(e corev1.Event) bool { return e.Reason == "FailedCreate" }) {
 			p.Early = admin.Hidden
 		}
-	case awaiting(pods...) != "":
-		p = admin.Problem{What: reasoned(count, awaiting(pods...)), Early: admin.Remark, Patience: longTime}
-	case initialising(pods) != "":
-		p = admin.Problem{What: reasoned(count, initialising(pods)), Early: admin.Remark, Patience: longTime}
+	case c.awaiting(pods...) != "":
+		p = admin.Problem{What: reasoned(count, c.awaiting(pods...)), Early: admin.Remark, Patience: longTime}
+	case c.initialising(pods) != "":
+		p = admin.Problem{What: reasoned(count, c.initialising(pods)), Early: admin.Remark, Patience: longTime}
 	default:
-		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "its pods are slow to start or stop")),
+		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "its "+units+" are slow to start or stop")),
 			Early: admin.Hidden, Patience: longTime}
 	}
 	if ready == 0 && w.Wanted > 0 && !c.restoring(w) {

@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -100,16 +102,16 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 	edit := fmt.Sprintf("correct the annotation: `rookery -n %s edit pvc %s`", claim.Namespace, claim.Name)
 	if err := volume.CheckClaim(claim); err != nil {
 		all = append(all, admin.Problem{ID: "claim/" + name + "/settings",
-			What: "claim " + name + " has an invalid setting, so the default applies: " + strings.ReplaceAll(err.Error(), "\n",
+			What: alias.Called(claim) + " has an invalid setting, so the default applies: " + strings.ReplaceAll(err.Error(), "\n",
 				"; "), Do: edit})
 	}
 	if err := s.CheckSchedule(claim); err != nil {
-		all = append(all, admin.Problem{ID: "claim/" + name + "/schedule", What: "claim " + name + " gets no snapshots: " + err.Error(), Do: edit})
+		all = append(all, admin.Problem{ID: "claim/" + name + "/schedule", What: alias.Called(claim) + " gets no snapshots: " + err.Error(), Do: edit})
 	}
 	if at := claim.DeletionTimestamp; at != nil && now.Sub(at.Time) > ending {
 		all = append(all, admin.Problem{
 			ID: "claim/" + name + "/deleted", See: admin.SeeKept,
-			What: "claim " + name + " was deleted, and is removed as soon as no pod uses it",
+			What: alias.Called(claim) + " was deleted, and is removed as soon as no pod uses it",
 			Do: "if that was a mistake: stop its pods, find its ID with `rookery volumes kept`, " +
 				"and run `rookery volumes restore ID`",
 		})
@@ -119,7 +121,7 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 			first := map[bool]string{true: "delete the claim and its pods, then "}[k.Kind == volume.KindLocal]
 			all = append(all, admin.Problem{
 				ID: "kept/" + k.ID + "/" + name, Object: claimObject(name),
-				What: "claim " + name + " was deleted and created again. Its old data is kept for " + timeLeft(k),
+				What: alias.Called(claim) + " was deleted and created again. Its old data is kept for " + timeLeft(k),
 				Do: fmt.Sprintf("to go back to it: %s`rookery volumes restore %s`; if it is not needed: "+
 					"`rookery volumes discard %[2]s`", first, k.ID),
 			})
@@ -134,7 +136,7 @@ func (t *site) endangered() (all []admin.Problem) {
 	for _, r := range t.Records {
 		id, what, object := "volume/"+r.Name, "volume "+r.Name, admin.ObjectOf("PersistentVolume", r.Name)
 		if r.Claim != "" {
-			id, what, object = "volume/"+r.Claim, "the volume of claim "+r.Claim, claimObject(r.Claim)
+			id, what, object = "volume/"+r.Claim, cmp.Or(t.called[r.Claim], "the volume of claim "+r.Claim), claimObject(r.Claim)
 		}
 		if claims.Staging(r.Claim) { // its operation tells of it
 			continue
@@ -200,6 +202,9 @@ func (t *site) endangered() (all []admin.Problem) {
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(snapshots), func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) }) {
 		what := "VolumeSnapshot " + snapshots[key][0]
+		if namespace, _, _ := strings.Cut(snapshots[key][0], "/"); t.projects[namespace] {
+			what = "a restore point of project " + namespace
+		}
 		if more := len(snapshots[key]) - 1; more > 0 {
 			what += fmt.Sprintf(", like %d more,", more)
 		}

@@ -61,6 +61,9 @@ type site struct {
 	asked       time.Time              // no inventory is older
 	inventories map[string]copies.Inventory
 	silent      map[string]error // why the other peers have given none
+	// called has the claims that Compose files declare, as [alias.Called] names them, and projects their namespaces.
+	called   map[string]string
+	projects map[string]bool
 }
 
 var errAway = errors.New("it is away")
@@ -84,9 +87,15 @@ func (s Survey) recorded(ctx context.Context, list func(context.Context) ([]*v1.
 	if s.Users != nil {
 		t.Pods = s.Users(pods)
 	}
+	t.called, t.projects = map[string]string{}, map[string]bool{}
 	for _, pv := range volumes {
-		if volume.Name(pv) != "" {
-			t.volumes, t.Records = append(t.volumes, pv), append(t.Records, volume.RecordOf(pv, volume.ClaimOf(pv, s.Claims)))
+		if volume.Name(pv) == "" {
+			continue
+		}
+		claim := volume.ClaimOf(pv, s.Claims)
+		t.volumes, t.Records = append(t.volumes, pv), append(t.Records, volume.RecordOf(pv, claim))
+		if claim != nil && alias.Of(claim).Source != "" {
+			t.called[alias.Of(claim).Key()], t.projects[claim.Namespace] = alias.Called(claim), true
 		}
 	}
 	t.Records = volume.SortRecords(t.Records)

@@ -64,6 +64,19 @@ func Name(claim metav1.Object) string {
 	return NewSet([]Claim{c}).Name(c.Key())
 }
 
+// Called is [Name] with a noun: folder, file or volume for what a Compose file declares, and otherwise claim.
+func Called(claim metav1.Object) string {
+	switch c := Of(claim); {
+	case c.Source == "":
+		return "claim " + c.Key()
+	case c.File:
+		return "file " + Name(claim)
+	case IsPath(c.Source):
+		return "folder " + Name(claim)
+	}
+	return "volume " + Name(claim)
+}
+
 // InProject is [Name] without the project, for lines that are about one.
 func InProject(claim metav1.Object) string {
 	c := Of(claim)

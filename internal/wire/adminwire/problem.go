@@ -21,6 +21,11 @@ type Problem struct {
 	// Object is what it is about; zero: the cluster, or no single thing. Cure is zero unless one request may end it.
 	Object Object `json:"object,omitzero"`
 	Cure   Cure   `json:"cure,omitzero"`
+	// Project is the Compose project that Object belongs to. Service is set if Object runs a service, and Folder if it
+	// has the data of a mounted path, such as ./data. All three are as the Compose files have them.
+	Project string `json:"project,omitempty"`
+	Service string `json:"service,omitempty"`
+	Folder  string `json:"folder,omitempty"`
 	// See is what Do has a person look at, for a client that can show it; empty: nothing but what ID names.
 	See Topic `json:"see,omitempty"`
 	// Crashed is the workload whose crashes have caused the problem of a Source.

@@ -137,10 +137,11 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 			status.Standstill(found, f.Status, objects, c.cfg.Parts.NeedsLease)
 		}
 	}
+	objects.Refer(found)
 	return c.aliased(found), quorum
 }
 
-// aliased has problems name claims as their Compose files do. Their IDs and objects stay.
+// aliased names claims as their Compose files do where problems quote others, such as events and the scheduler.
 func (c *Collector) aliased(all []admin.Problem) []admin.Problem {
 	if len(all) == 0 {
 		return all

@@ -68,10 +68,6 @@ func (c *Collector) volumeRisks(peers int) []admin.Risk {
 	if peers == 2 {
 		risks = append(risks, status.VolumesOfTwo(volumes, claims)...)
 	}
-	aliases := c.aliases()
-	for i := range risks {
-		aliases.Texts(&risks[i].What)
-	}
 	return risks
 }
 
