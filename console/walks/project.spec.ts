@@ -43,6 +43,12 @@ asEachRole((role) => {
     await expect(user.getByRole("table", { name: "Volumes" })).toContainText("pages");
     if (role === "admin") await accessible(user);
 
+    await user.goto("#/apps");
+    const listed = user.getByRole("table", { name: "Applications" }).getByRole("row", { name: `${namespace} / web` });
+    await expect(listed).toContainText("1 of 1");
+    if (role === "admin") await accessible(user);
+    await listed.getByRole("link", { name: namespace, exact: true }).click();
+
     await user.getByRole("link", { name: "Edit" }).click();
     await expect(field(user, "Text of compose.yaml")).toContainText("cache:");
     await expect(user.getByRole("main")).not.toContainText("sesame");

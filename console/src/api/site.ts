@@ -33,6 +33,10 @@ export interface Problem {
   /** Of a remark: the ID of the problem whose end it tells. */
   ends?: string;
   object?: Reference;
+  /** If the object is a Compose project's: their names in its files. */
+  project?: string;
+  service?: string;
+  folder?: string;
   cure?: { action: string; label: string; object?: Reference };
   /** What `do` has a person look at. */
   see?: "events" | "logs" | "image" | "kept" | "backup";

@@ -172,3 +172,17 @@ export const needsAttention = ({ state }: Application) => state.tone === "bad" |
 
 /** The Compose project that it is part of, if any. */
 export const projectOf = ({ object }: Application) => object.metadata.labels?.["compose.rookery.io/project"];
+
+/** The name of its service in the Compose file, which may have characters that the workload's lacks. */
+export function serviceOf({ object, name }: Application): string {
+  try {
+    const { services } = JSON.parse(object.metadata.annotations?.["compose.rookery.io/services"] ?? "") as { services: { service?: unknown }[] };
+    return services.map(({ service }) => service).filter((service) => typeof service === "string").join(" + ") || name;
+  } catch {
+    return name; // it is of no project, or was spoiled by hand
+  }
+}
+
+/** The services of each project together, and then the other applications. */
+export const byProject = (all: readonly Application[]) =>
+  all.toSorted((a, b) => Number(!projectOf(a)) - Number(!projectOf(b)) || byText(a.namespace, b.namespace) || byText(a.name, b.name));

@@ -9,8 +9,14 @@ export function bytes(n: number): string {
   return `${digits(n / 1024 ** power)} ${units[power] ?? ""}`;
 }
 
-/** "250m" or "1.5 cores" */
+/** What is requested or installed: "250m" or "1.5 cores" */
 export const cores = (n: number) => (n < 0.9995 ? `${digits(n * 1000)}m` : count(Number(digits(n)), "core"));
+
+/** The load of so many cores, as "25 %" of one, as `docker stats` has it, or of more. */
+export function load(n: number, of = 1): string {
+  const percent = (100 * n) / of;
+  return percent > 0 && percent < 0.05 ? "< 0.1 %" : `${digits(percent)} %`;
+}
 
 /** "1 pod", "2 pods" */
 export const count = (n: number, one: string, many = `${one}s`) => `${n.toLocaleString("en")} ${n === 1 ? one : many}`;

@@ -5,7 +5,7 @@ import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { useProblemsOf, useUsage } from "../../api/site";
 import type { Application } from "../../model/applications";
-import { bytes, cores, quantity } from "../../model/format";
+import { bytes, load, quantity } from "../../model/format";
 import { isActive } from "../../model/pods";
 import { Chart } from "../../ui/chart";
 import { Events } from "../../ui/events";
@@ -107,7 +107,7 @@ function Use({ app }: { app: Application }) {
           return (
             <>
               <div class="grid app-charts">
-                <Chart title="CPU" usage={usage} metric={series?.cpu} format={cores} limit={limitOf(app, "cpu")} />
+                <Chart title="CPU" usage={usage} metric={series?.cpu} format={load} limit={limitOf(app, "cpu")} />
                 <Chart title="Memory" usage={usage} metric={series?.memory} format={bytes} limit={limitOf(app, "memory")} />
               </div>
               {silent && <p class="soft small">No answer from {silent}: what ran there may be left out.</p>}

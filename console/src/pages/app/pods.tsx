@@ -7,7 +7,7 @@ import { usePoll } from "../../api/poll";
 import { useRights, type Rights } from "../../api/rights";
 import { peersAway } from "../../api/session";
 import type { Application } from "../../model/applications";
-import { bytes, cores, quantity } from "../../model/format";
+import { bytes, load, quantity } from "../../model/format";
 import { linkTo } from "../../model/links";
 import { podState, restarts, statusesOf, type State } from "../../model/pods";
 import { Button, ButtonLink } from "../../ui/button";
@@ -68,7 +68,7 @@ function useMetricColumns<T>(namespace: string, names: (row: T) => [pod: string,
     const cell = (row: T) => <span class="soft">{sum(row) < 0 ? "–" : format(sum(row))}</span>;
     return { title, numeric: true, minor: true, sort: sum, cell };
   };
-  return allowed ? [column("CPU", "cpu", cores), column("Memory", "memory", bytes)] : [];
+  return allowed ? [column("CPU", "cpu", load), column("Memory", "memory", bytes)] : [];
 }
 
 export function Machine({ name }: { name: string | undefined }) {

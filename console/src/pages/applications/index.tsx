@@ -8,8 +8,8 @@ import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { useUsage, type Series } from "../../api/site";
 import { namespace } from "../../frame/place";
-import { needsAttention, projectOf, type Application } from "../../model/applications";
-import { bytes, cores } from "../../model/format";
+import { byProject, needsAttention, projectOf, serviceOf, type Application } from "../../model/applications";
+import { bytes, load } from "../../model/format";
 import { withoutDigest } from "../../model/images";
 import { linkTo } from "../../model/links";
 import { ButtonLink } from "../../ui/button";
@@ -27,7 +27,7 @@ export function Applications() {
   const [filter, setFilter] = useState("");
   const [only, setOnly] = useState<"all" | "attention">("all");
   const shown = (app: Application) => (only === "all" || needsAttention(app)) &&
-    matches(filter, app.name, app.namespace, app.kind, app.state.text, ...app.images, ...app.addresses.map((a) => a.text));
+    matches(filter, app.name, serviceOf(app), app.namespace, app.kind, app.state.text, ...app.images, ...app.addresses.map((a) => a.text));
   return (
     <>
       <PageHeader title="Applications" actions={<DeployButton />} />
@@ -39,7 +39,7 @@ export function Applications() {
               <Segments label="Show" value={only} onValue={setOnly}
                 options={[["all", `All ${all.length}`], ["attention", `Need attention ${all.filter(needsAttention).length}`]]} />
             </div>
-            <Card flush><ApplicationTable applications={all.filter(shown)} /></Card>
+            <Card flush><ApplicationTable applications={byProject(all.filter(shown))} /></Card>
           </>
         )}
       </Await>
@@ -75,15 +75,15 @@ export function ApplicationTable({ applications, brief }: { applications: Applic
   };
   return (
     <Table label="Applications" rows={applications} rowKey={keyOf} empty={<Empty title="No application matches" />} columns={[
-      { title: "Name", sort: (app) => app.name, cell: (app) => <Name href={linkTo(app)} sub={<Origin app={app} />}>{app.name}</Name> },
+      { title: "Name", sort: (app) => (projectOf(app) ? `${app.namespace}/${app.name}` : app.name), cell: (app) => <Title app={app} /> },
       { title: "State", sort: (app) => app.state.text, cell: (app) => <StateMark state={app.state} /> },
       {
-        title: "Pods", sort: (app) => app.wanted,
+        title: "Ready", sort: (app) => app.wanted,
         cell: (app) => app.kind !== "CronJob" && <span class="number">{app.ready} of {app.wanted}</span>,
       },
       { title: "Address", cell: (app) => app.addresses[0] && <Addresses app={app} /> },
       !brief && { title: "Image", minor: true, sort: (app) => app.images.join(), cell: (app) => <Images images={app.images} /> },
-      use("CPU", "cpu", cores),
+      use("CPU", "cpu", load),
       use("Memory", "memory", bytes),
       !brief && {
         title: "Age", numeric: true, minor: true, sort: (app) => -Date.parse(app.object.metadata.creationTimestamp),
@@ -93,13 +93,16 @@ export function ApplicationTable({ applications, brief }: { applications: Applic
   );
 }
 
-function Origin({ app }: { app: Application }) {
+/** PROJECT / SERVICE, each a link; or the name of another workload, with its kind. */
+function Title({ app }: { app: Application }) {
   const project = projectOf(app);
+  if (!project) return <Name href={linkTo(app)} sub={namespace.value ? app.kind : `${app.namespace} · ${app.kind}`}>{app.name}</Name>;
   return (
-    <>
-      {!namespace.value && `${app.namespace} · `}
-      {project ? <a class="apps-project" href={url`#/project/${app.namespace}/${project}`}>Compose project</a> : app.kind}
-    </>
+    <Name sub="Compose service">
+      <span class="apps-service">
+        <a href={url`#/project/${app.namespace}/${project}`}>{project}</a> / <a href={linkTo(app)}>{serviceOf(app)}</a>
+      </span>
+    </Name>
   );
 }
 

@@ -5,7 +5,7 @@ import { useState } from "preact/hooks";
 import { url } from "../../api/client";
 import { useRights } from "../../api/rights";
 import { useStatus, useUsage, useVolumes, type Metric, type Status } from "../../api/site";
-import { bytes, cores, count } from "../../model/format";
+import { bytes, cores, count, load } from "../../model/format";
 import { Button, ButtonLink } from "../../ui/button";
 import { Meter, StateMark } from "../../ui/marks";
 import { Await, Note, Prose } from "../../ui/notes";
@@ -91,11 +91,10 @@ function MachineTable({ machines, status }: { machines: Machine[]; status?: Stat
 
 function Use({ label, metric, format }: { label: string; metric?: Metric; format: (n: number) => string }) {
   if (typeof metric?.now !== "number" || !metric.capacity) return <span class="soft">–</span>;
-  const [used, all] = [format(metric.now), format(metric.capacity)];
-  const shown = format === cores ? `${Math.round((100 * metric.now) / metric.capacity)} %` : used;
+  const used = format === cores ? load(metric.now, metric.capacity) : format(metric.now), all = format(metric.capacity);
   return (
     <div class="machine-use">
-      <span class="small number">{shown} <span class="soft">of {all}</span></span>
+      <span class="small number">{used} <span class="soft">of {all}</span></span>
       <Meter label={label} value={metric.now} max={metric.capacity} text={`${used} of ${all}`} />
     </div>
   );

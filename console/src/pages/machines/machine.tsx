@@ -6,7 +6,7 @@ import { user } from "../../api/session";
 import { useStatus, useUsage } from "../../api/site";
 import { useList } from "../../api/watch";
 import type { PageProps } from "../../frame/routes";
-import { bytes, cores, quantity } from "../../model/format";
+import { bytes, cores, load, quantity } from "../../model/format";
 import { ButtonLink } from "../../ui/button";
 import { Chart } from "../../ui/chart";
 import { Events } from "../../ui/events";
@@ -91,7 +91,7 @@ function Graphs({ name }: { name: string }) {
           const { cpu, memory, disk } = usage.nodes?.[0] ?? {};
           return (
             <div class="grid machine-graphs">
-              <Chart title="CPU" metric={cpu} usage={usage} format={cores} limit={cpu?.capacity} />
+              <Chart title="CPU" metric={cpu} usage={usage} format={(n) => load(n, cpu?.capacity || 1)} limit={cpu?.capacity} />
               <Chart title="Memory" metric={memory} usage={usage} format={bytes} limit={memory?.capacity} />
               <Chart title="Disk" metric={disk} usage={usage} format={bytes} limit={disk?.capacity} />
             </div>

@@ -11,7 +11,7 @@ import { Badge } from "../../ui/marks";
 import { Await, Empty, Prose } from "../../ui/notes";
 import { Card, PageHeader } from "../../ui/page";
 import { Filter, matches, Table } from "../../ui/table";
-import { ObjectLink, ProblemList, scopeOf } from "./list";
+import { calledBy, ObjectLink, ProblemList, scopeOf } from "./list";
 import { Weeks } from "./weeks";
 
 export function Problems() {
@@ -58,7 +58,7 @@ function Past({ namespace }: { namespace: string }) {
                 columns={[
                   { title: "Problem", cell: (p) => <Prose text={p.story ?? (p.cause ? `As a result: ${p.what}` : p.what)} /> },
                   { title: "Severity", sort: severityOf, cell: (p) => <Badge tone={tones[severityOf(p)]}>{severityOf(p)}</Badge> },
-                  { title: "Object", cell: (p) => <ObjectLink object={p.object} /> },
+                  { title: "Object", cell: (p) => <ObjectLink object={p.object} called={calledBy(p)} /> },
                   { title: "Began", numeric: true, sort: (p) => p.since ?? "", cell: (p) => p.since && moment(p.since) },
                   { title: "Lasted", numeric: true, sort: lasted, cell: (p) => duration(lasted(p)) },
                 ]} />

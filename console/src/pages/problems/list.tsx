@@ -35,7 +35,7 @@ function Item({ problem, stories, follows }: { problem: Problem; stories: boolea
       <div class="problem-text">
         <div class="row small">
           <Badge tone={tones[severity]}>{severity}</Badge>
-          <ObjectLink object={problem.object} />
+          <ObjectLink object={problem.object} called={calledBy(problem)} />
           {follows && <span class="soft">as a result</span>}
           {problem.since && <span class="soft">for <Ago time={problem.since} bare /></span>}
         </div>
@@ -59,10 +59,18 @@ function useName({ kind, namespace = "", name }: Reference = { kind: "", name: "
   return namespace ? `${namespace}/${alias(name)}` : name;
 }
 
-export function ObjectLink({ object }: { object: Reference | undefined }) {
+/** The object of a Compose project's problem, as its files have it; undefined if they have no name for it. */
+export function calledBy({ project, service, folder, object }: Problem): string | undefined {
+  if (!project) return undefined;
+  if (service) return `Service ${project}/${service}`;
+  if (folder) return `Folder ${project}/${folder}`;
+  return ["Checkpoint", "VolumeSnapshot"].includes(object?.kind ?? "") ? `Restore point of ${project}` : undefined;
+}
+
+export function ObjectLink({ object, called }: { object: Reference | undefined; called?: string }) {
   const name = useName(object);
   if (!object) return null;
-  const text = `${kindNames[object.kind] ?? object.kind} ${name}`, href = linkTo(object);
+  const text = called ?? `${kindNames[object.kind] ?? object.kind} ${name}`, href = linkTo(object);
   return href ? <a class="clip" href={href}>{text}</a> : <span class="clip soft">{text}</span>;
 }
 
