@@ -61,4 +61,5 @@ services:
 		$c exec dev sh -c 'echo /app/* /.dockeren? ${ROOKERY_UNSET-unset}'`), "code 0\n/app/first /app/new /.dockerenv unset")
 	contains(t, p.must("-p", "verbs", "down", "-t", "0", "--rmi", "all"),
 		"Image localhost/verbs-dev:latest Removed", "the image localhost/busybox:1 stays")
+	t.Run("edits in the console", editsInTheConsole)
 }
