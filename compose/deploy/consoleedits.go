@@ -20,7 +20,8 @@ import (
 
 // ConsoleOptions say how `up` in a directory deals with edits in the console.
 type ConsoleOptions struct {
-	// Discards is asked if `up` would undo an edit that the directory lacks. nil: `up` fails with that error.
+	// Discards is asked if `up` would undo an edit that the directory lacks, and has to show it before it refuses.
+	// nil: `up` fails with that error.
 	Discards func(*EditedError) bool
 	// OtherEnvFile: the variables do not come from the directory's .env, so no edit of them is written there.
 	OtherEnvFile bool
@@ -45,8 +46,12 @@ func (e *EditedError) Summary() string {
 }
 
 func (e *EditedError) Error() string {
-	return fmt.Sprintf("%sNothing was changed. To keep the edit, make it here too: `rookery compose -p %s config --write-to "+
-		"NEW_DIRECTORY` gives you the console's files. To undo it, add --discard-edits", e.Summary(), e.Project)
+	return e.Summary() + "Nothing was changed. " + e.advice()
+}
+
+func (e *EditedError) advice() string {
+	return "To keep the edit, make it here too: `rookery compose -p " + e.Project + " config --write-to NEW_DIRECTORY` " +
+		"gives you the console's files. To undo it, add --discard-edits"
 }
 
 // checkConsoleEdits has the user decide before the files of a directory undo an edit in the console.
@@ -70,8 +75,10 @@ func (u *upgrade) checkConsoleEdits() error {
 	case lost.Difference == "":
 	case u.client.DryRun:
 		u.warn("", "%s", strings.TrimSpace(lost.Summary()))
-	case discards == nil || !discards(lost):
+	case discards == nil:
 		return lost
+	case !discards(lost):
+		return errors.New("nothing was changed. " + lost.advice())
 	}
 	u.settledFiles = version
 	return nil

@@ -28,10 +28,10 @@ func TestUpAsksBeforeItUndoesAnEditInTheConsole(t *testing.T) {
 	console := consoleOf(u)
 	u.must(console.edit(first, edited))
 	u.must(console.edit(edited, edited))
-	for _, discards := range []func(*EditedError) bool{nil, func(*EditedError) bool { return false }} {
-		u.fails(up(first, discards), "-  web: {image: a}\n+  web: {image: b}\n", "--discard-edits")
-		u.wantNoWrites()
-	}
+	u.fails(up(first, nil), "-  web: {image: a}\n+  web: {image: b}\n", "--discard-edits")
+	u.wantNoWrites()
+	u.fails(up(first, func(*EditedError) bool { return false }), "nothing was changed")
+	u.wantNoWrites()
 	u.must(up(edited, nil)) // the edit was made here too
 	u.must(up(first, nil))
 

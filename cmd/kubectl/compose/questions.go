@@ -88,15 +88,17 @@ func (s *session) restartAsker(ctx context.Context) func(string, []string) bool 
 
 // consoleOptions returns [deploy.UpOptions.Console]. --yes discards no edit: scripts have it for other questions.
 func (s *session) consoleOptions(ctx context.Context, model *types.Project, discard bool) deploy.ConsoleOptions {
-	return deploy.ConsoleOptions{
-		OtherEnvFile: len(s.files.EnvFiles) > 0 || model.Environment["COMPOSE_ENV_FILES"] != "" ||
-			isSet(model, consts.ComposeDisableDefaultEnvFile),
-		Discards: func(edit *deploy.EditedError) bool {
-			if discard {
-				s.report().line("Warning: this undoes an edit that was made in the console")
-				return true
-			}
-			return s.canAsk() && isYes(s.ask(ctx, "Warning: "+printable.Text(edit.Summary())+"Undo that edit? [y/N] "))
-		},
+	o := deploy.ConsoleOptions{OtherEnvFile: len(s.files.EnvFiles) > 0 || model.Environment["COMPOSE_ENV_FILES"] != "" ||
+		isSet(model, consts.ComposeDisableDefaultEnvFile)}
+	if discard {
+		o.Discards = func(*deploy.EditedError) bool {
+			s.report().line("Warning: this undoes an edit that was made in the console")
+			return true
+		}
+	} else if s.canAsk() {
+		o.Discards = func(edit *deploy.EditedError) bool {
+			return isYes(s.ask(ctx, "Warning: "+printable.Text(edit.Summary())+"Undo that edit? [y/N] "))
+		}
 	}
+	return o
 }

@@ -25,11 +25,17 @@ import (
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
+const timeZone = "hostPath: {path: /etc/localtime}"
+
 // stoppedService is a Deployment as Compose makes it in a namespace without a level.
 func stoppedService(t *testing.T, volume string) (d *appsv1.Deployment) {
+	options := ""
+	if volume == timeZone {
+		options = `, "volumes": {"v": {"optional": true}}`
+	}
 	if err := yaml.UnmarshalStrict([]byte(`{metadata: {generateName: web-}, spec: {replicas: 0, selector: {matchLabels: {a: b}},
   template: {spec: {containers: [{name: web, image: web}], volumes: [{name: v, `+volume+`}]}, metadata: {generateName: web-,
-    labels: {a: b}, annotations: {rookery.io/options: '{"containers": {"web": {"rawSockets": true}}}'}}}}}`), &d); err != nil {
+    labels: {a: b}, annotations: {rookery.io/options: '{"containers": {"web": {"rawSockets": true}}`+options+`}'}}}}}`), &d); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -61,6 +67,7 @@ func TestAGrantConfinesAndStopsNoWorkload(t *testing.T) {
 		{"plain", plain, edit, "", 200, "baseline", "now enforces"},
 		{"console", plain, edit, "", 200, "baseline", "do not answer there: web."},
 		{"machine", path, edit, "", 428, "", "needs hostPath"},
+		{"clock", timeZone, edit, "", 200, "baseline", "now enforces"},
 		{"accepted", path, edit, "?unconfined=true", 200, "privileged", "can become root"},
 		{"owned", plain, "cluster-admin", "", 428, "", "may change"},
 		{"upgrading", plain, edit, "", 428, "", "another version"},
