@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/objects/hostpath"
 	"github.com/rundigitalplatform/rookery/compose/survey"
+	"github.com/rundigitalplatform/rookery/internal/objects/hostpath"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
