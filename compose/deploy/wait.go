@@ -143,6 +143,7 @@ func (t *starter) checkWorkload(s *snapshot, w *workload) error {
 	pending := len(t.pending)
 	if w.kind == kindDeployment && !inSteps && len(filter(replica.Of(w.pods), func(r replica.Replica) bool { return !r.Outgoing })) > wanted {
 		t.pending = append(t.pending, "the replicas that "+w.Services[0].Service+" has too many")
+		return nil
 	}
 	for _, c := range filter(w.currentContainers(), t.starts) {
 		reached, err := t.checkContainer(w, c)
