@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -83,7 +84,10 @@ func startCluster(ctx context.Context) error {
 	}
 	_, err = admin.CoreV1().Nodes().Create(ctx, &v1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: "a"},
-		Status:     v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}},
+		Status: v1.NodeStatus{
+			Conditions:       []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}},
+			DeclaredFeatures: []string{podoptions.OrdersFeature},
+		},
 	}, metav1.CreateOptions{})
 	go func() {
 		panic(controller.Run(ctx, controller.Config{
@@ -122,7 +126,12 @@ func agent(ctx context.Context) {
 			case pod.Spec.NodeName == "":
 				binding := &v1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name}, Target: v1.ObjectReference{Name: "a"}}
 				_ = pods.Bind(ctx, binding, metav1.CreateOptions{})
-			case pod.Status.Phase == v1.PodPending:
+			case pod.Spec.Hostname == "dead" && podoptions.Stopped(&pod):
+				pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionFalse, Reason: "NodeStatusUnknown"}}
+				_, _ = pods.UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
+			case pod.Status.Phase == v1.PodPending, !hasEnded(&pod) && slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool {
+				return podoptions.StateOf(&pod, c.Name).Pending != ""
+			}):
 				play(&pod)
 				_, _ = pods.UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
 			}
@@ -141,15 +150,27 @@ func fits(pod *v1.Pod, all []v1.Pod) bool {
 }
 
 // play gives a pod the status that its containers' commands ask for: `exit N`, `unhealthy`, or anything else to run.
+// A container that is ordered to start has another run, and one that is ordered to stop exits with 143.
 func play(pod *v1.Pod) {
-	pod.Status.Phase = v1.PodRunning
+	before := pod.DeepCopy()
+	pod.Status.Phase, pod.Status.ContainerStatuses, pod.Status.Conditions = v1.PodRunning, nil, nil
 	ready := v1.ConditionTrue
 	for _, c := range pod.Spec.Containers {
 		status := v1.ContainerStatus{Name: c.Name, ContainerID: "test://" + string(pod.UID) + c.Name, Ready: true}
+		order, args := podoptions.OrderOf(pod, c.Name), c.Args
+		if order.Verb == podoptions.VerbStart || order.Verb == podoptions.VerbRestart {
+			status.ContainerID += order.ID
+		} else if status.ContainerID = cmp.Or(statusOf(before, c.Name).ContainerID, status.ContainerID); order.Verb.Stops() {
+			args = []string{"exit", "143"}
+		}
+		pod.Status.Conditions = append(pod.Status.Conditions, v1.PodCondition{
+			Type: podoptions.ReportCondition(c.Name), Status: v1.ConditionTrue,
+			Message: podoptions.Report{Order: order.ID, Paused: order.Verb == podoptions.VerbPause}.String(),
+		})
 		status.Started = new(true)
 		status.State.Running = &v1.ContainerStateRunning{StartedAt: metav1.Now()}
 		told := v1.PodCondition{Type: podoptions.StateCondition(c.Name), Status: v1.ConditionTrue, Reason: podoptions.Healthy}
-		switch words := append(c.Args, ""); words[0] {
+		switch words := append(args, ""); words[0] {
 		case "exit":
 			code, _ := strconv.Atoi(words[1])
 			status.State.Running, status.Started = nil, new(false)
@@ -295,20 +316,34 @@ func (u *user) wantStates(want string) {
 	}
 }
 
-// ids are those of the containers, by service.
+// ids are those of the containers, by service, and of their runs, by "run of SERVICE".
 func (u *user) ids() map[string]string {
 	ids := map[string]string{}
 	for _, c := range u.look().containers(nil) {
 		ids[c.Service] += c.ID
+		ids[runOf+c.Service] += c.run
 	}
 	return ids
+}
+
+const runOf = "run of "
+
+// wantRestarted checks that no container was replaced, and which services have had another run.
+func (u *user) wantRestarted(before map[string]string, services ...string) {
+	u.t.Helper()
+	u.wantReplaced(before)
+	for key, run := range u.ids() {
+		if service, is := strings.CutPrefix(key, runOf); is && (run != before[key]) != slices.Contains(services, service) {
+			u.t.Fatalf("%s has had another run: %v", service, run != before[key])
+		}
+	}
 }
 
 // wantReplaced checks which services have other containers than before.
 func (u *user) wantReplaced(before map[string]string, services ...string) {
 	u.t.Helper()
 	for service, id := range u.ids() {
-		if want := slices.Contains(services, service); (id != before[service]) != want {
+		if want := slices.Contains(services, service); !strings.HasPrefix(service, runOf) && (id != before[service]) != want {
 			u.t.Fatalf("%s has a new container: %v, want %v", service, !want, want)
 		}
 	}

@@ -27,7 +27,7 @@ func TestAContainerIsFollowedOnceItHasStarted(t *testing.T) {
 		c.readPod(&v1.Pod{Status: v1.PodStatus{ContainerStatuses: []v1.ContainerStatus{
 			{Name: "app", ContainerID: "podman://new", State: each.state, LastTerminationState: each.last},
 		}}})
-		if got := c.lastRun(); got != each.want {
+		if got := c.run; got != each.want {
 			t.Errorf("%s: got %q, want %q", name, got, each.want)
 		}
 	}

@@ -2,16 +2,25 @@ package deploy
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
+	"github.com/rundigitalplatform/rookery/internal/wire/orderwire"
 	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 func TestStopStartAndRestart(t *testing.T) {
@@ -34,31 +43,104 @@ func TestStopStartAndRestart(t *testing.T) {
 	u.must(u.do(stop))
 	u.must(u.up(file, UpOptions{}))
 	u.wantStates(isUp)
-	u.wantReplaced(before, "agent", "db", "web")
-	u.must(u.do(func(ctx context.Context, p *Project) error {
-		s, err := p.snapshot(ctx)
-		for _, service := range []string{"agent", "db"} {
-			if err == nil && s.running(service).Annotations[keptlayers.Annotation] == "" {
-				t.Errorf("%s has lost its writable layers", service)
-			}
-		}
-		return err
-	}))
-
-	restart := func(alone bool, service string, replaced ...string) {
+	u.wantRestarted(before, "agent", "db", "migrate", "web")
+	restart := func(alone bool, service string, restarted ...string) {
 		t.Helper()
 		before := u.ids()
 		u.must(u.do(func(ctx context.Context, p *Project) error {
 			return p.Restart(ctx, Scope{Named: []string{service}}, alone, nil)
 		}))
 		u.wantStates(isUp)
-		u.wantReplaced(before, replaced...)
+		u.wantRestarted(before, restarted...)
 	}
 	restart(false, "db", "db", "agent")
 	restart(true, "db", "db")
 	restart(false, "migrate", "migrate")
+	before = u.ids()
 	u.must(u.up(file, UpOptions{}))
-	u.wantNoWrites()
+	u.wantRestarted(before, "migrate")
+
+	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Pause(ctx, []string{"db"}) }))
+	u.wantStates("agent running, db paused, migrate exited, web running")
+	u.fails(u.do(func(ctx context.Context, p *Project) error { return p.Pause(ctx, nil) }), "already paused")
+	u.fails(u.up(file, UpOptions{}), "is paused: unpause it")
+	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Kill(ctx, nil, "SIGKILL") }))
+	u.wantStates("agent exited, db exited, migrate exited, web exited")
+}
+
+func TestScalingLeavesTheOthersAlone(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "scales")
+	up := func(replicas int, o UpOptions) (ids []string) {
+		t.Helper()
+		u.must(u.up(fmt.Sprintf(`services: {a: {image: a, volumes: [/anonymous], scale: %d}}`, replicas), o))
+		for i, c := range u.look().containers(nil) {
+			claims := len(health.Claims(&c.pod.Spec))
+			if ids = append(ids, c.ID); c.Index != i+1 || c.State != Running || claims != map[bool]int{true: 1}[i == 0] {
+				t.Fatalf("with %d replicas, %s is %s and has %d claims", replicas, c.Name, c.State, claims)
+			}
+		}
+		return ids
+	}
+	one, three := up(1, UpOptions{}), up(3, UpOptions{})
+	first := u.look().containers(nil)[0]
+	u.must(u.do(func(ctx context.Context, p *Project) error { // Kubernetes would remove the one that is not ready
+		_, err := p.order(ctx, first, podoptions.VerbStop, orderwire.Request{})
+		return err
+	}))
+	two, four := up(2, UpOptions{}), up(4, UpOptions{NoRecreate: true})
+	if one[0] != three[0] || !slices.Equal(two, three[:2]) || len(four) != 4 || !slices.Equal(two, four[:2]) {
+		t.Errorf("the IDs were %.6s, %.6s, %.6s and %.6s", one, three, two, four)
+	}
+}
+
+// An earlier version has stopped a service by scaling it to 0.
+func TestAServiceWithoutPodsStartsWithItsLayers(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "earlier")
+	u.must(u.up(`services: {a: {image: a}}`, UpOptions{}))
+	kept := keptlayers.List(u.look().workloads[0].pods)
+	u.must(u.do(func(ctx context.Context, p *Project) error {
+		w := u.look().workloads[0]
+		return errors.Join(p.patch(ctx, w.key(), kept, "metadata", "annotations", keptlayers.Annotation), p.setStopped(ctx, w, true),
+			p.until(ctx, func(s *snapshot) (bool, error) { return len(s.workloads[0].pods) == 0, nil }))
+	}))
+	u.wantStates("a exited")
+	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Start(ctx, Scope{}, Wait{}) }))
+	if u.wantStates("a running"); u.look().workloads[0].Annotations[keptlayers.Annotation] != kept {
+		t.Error("it has lost its writable layers")
+	}
+}
+
+func TestAnOperatorOnlyStartsAndStops(t *testing.T) {
+	t.Parallel()
+	owner, u := newUser(t, "operated"), newUser(t, "operated", "olga")
+	const file = `services: {a: {image: a, volumes: ["data:/data"]}}
+volumes: {data: }`
+	owner.must(owner.up(file, UpOptions{}))
+	_, err := admin.RbacV1().RoleBindings(u.name).Create(t.Context(), &rbacv1.RoleBinding{
+		ObjectMeta: metav1.ObjectMeta{Name: "olga"}, Subjects: []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: "olga"}},
+		RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: carried.OperatorRole},
+	}, metav1.CreateOptions{})
+	u.must(err)
+	u.must(poll.Retry(t.Context(), patience, 10*time.Millisecond, func() error {
+		return u.do(func(ctx context.Context, p *Project) error { return p.Stop(ctx, nil, nil) })
+	}))
+	u.wantStates("a exited")
+	u.must(u.do(func(ctx context.Context, p *Project) error {
+		return errors.Join(p.WarnOfEdits(ctx, u.model(file), nil), p.Start(ctx, Scope{}, Wait{}), p.Restart(ctx, Scope{}, false, nil))
+	}))
+	for name, verb := range map[string]func(context.Context, *Project) error{
+		"kill":  func(ctx context.Context, p *Project) error { return p.Kill(ctx, nil, "HUP") },
+		"pause": func(ctx context.Context, p *Project) error { return p.Pause(ctx, nil) },
+		"down":  func(ctx context.Context, p *Project) error { return p.Down(ctx, DownOptions{Volumes: true}) },
+		"up":    func(ctx context.Context, p *Project) error { return p.Up(ctx, u.model(file), UpOptions{}) },
+	} {
+		if err := u.do(verb); !apierrors.IsForbidden(err) {
+			t.Errorf("%s: got %v, want a refusal", name, err)
+		}
+	}
+	u.wantStates("a running")
 }
 
 func TestUpStartsWhatHasEndedOrWasOnlyCreated(t *testing.T) {
@@ -72,7 +154,7 @@ func TestUpStartsWhatHasEndedOrWasOnlyCreated(t *testing.T) {
 	u.must(u.up(file, UpOptions{}))
 	before := u.ids()
 	u.must(u.up(file, UpOptions{}))
-	u.wantReplaced(before, "a")
+	u.wantRestarted(before, "a")
 	before = u.ids()
 	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Stop(ctx, []string{"a"}, nil) }))
 	u.wantReplaced(before) // it keeps its log and its exit code
