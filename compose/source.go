@@ -19,8 +19,8 @@ const ThisMachine = "x-rookery-this-machine"
 
 // Annotations that keep what a Compose file says and a pod template has no field for.
 const (
-	// ImagesAnnotation of a pod has the IDs of its images, as CONTAINER=ID with commas between them, so that a new image
-	// under an old name is an update.
+	// ImagesAnnotation of a pod has the IDs of its images, as CONTAINER=ID or VOLUME=ID with commas between them, so
+	// that a new image under an old name is an update.
 	ImagesAnnotation = "compose.rookery.io/images"
 	// LabelsAnnotation has, as JSON and by service, the labels that cannot be annotations of their own: their names are
 	// too long or have other characters, or another service of the pod gives them another value.

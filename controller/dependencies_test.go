@@ -171,7 +171,7 @@ func TestSuccession(t *testing.T) {
 		old := dbPod(tt.status)
 		old.DeletionTimestamp = new(metav1.Now())
 		tt.change(old)
-		pods := resumingClient{fake.NewClientset(), s}.CoreV1().Pods("default")
+		pods := podHooks{create: s.create}.around(fake.NewClientset()).CoreV1().Pods("default")
 		for i, want := range []map[string]int32{tt.want, nil} { // it has one successor
 			s.handler().OnUpdate(old, old)
 			next := dbPod("")

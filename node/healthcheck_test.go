@@ -143,7 +143,7 @@ func TestHooksOfOptions(t *testing.T) {
 		w.create(withOptions("b", hooks))
 		w.sleep(time.Minute)
 		w.expect("b", "Running ready=False b:running")
-		if state := w.state("b"); state.Health != "unhealthy" || !strings.Contains(state.Output, `["one"] exited with 9`) {
+		if state := w.state("b"); state.Health != "unhealthy" || !strings.Contains(state.Output, "exited with status 9") {
 			t.Errorf("%+v", state)
 		}
 	})

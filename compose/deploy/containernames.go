@@ -43,7 +43,7 @@ func (u *upgrade) checkNames(ctx context.Context) ([]compose.Finding, error) {
 			next = namesOf(c.running)
 		}
 		check.own, replaced = append(check.own, next...), append(replaced, c.key())
-		if c.running != nil && !c.running.stopped {
+		if c.running != nil && c.running.isActive() {
 			has := namesOf(c.running)
 			next = filter(next, func(n named) bool { return !slices.Contains(has, n) })
 		}

@@ -228,7 +228,7 @@ func unpublished(w *workload, container string, ports []Port) []int {
 	if json.Unmarshal([]byte(w.Annotations[compose.ExposedAnnotation]), &exposed) != nil {
 		return nil // it has none
 	}
-	return filter(exposed[container], func(number int) bool {
+	return filter(slices.Compact(slices.Sorted(slices.Values(exposed[container]))), func(number int) bool {
 		return !slices.ContainsFunc(ports, func(p Port) bool {
 			return p.Protocol == v1.ProtocolTCP && number >= p.Target && number <= p.Target+int(p.Last-p.First)
 		})

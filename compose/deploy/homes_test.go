@@ -35,6 +35,9 @@ func TestEachVerbKeepsAPathWhereItWasWritten(t *testing.T) {
 			u.client.LocalPeer = "b"
 			u.must(u.do(func(ctx context.Context, p *Project) error { return verbs(ctx, p, u) }))
 			for service, want := range map[string][]string{"db": {"a"}, "migrate": {"a"}, "web": nil} {
+				if inPlace := name == "stop" || name == "restart"; inPlace && service == "db" {
+					want = nil // it has kept its pod
+				}
 				if _, pin := u.look().running(service).pin(); !slices.Equal(pin.Values, want) {
 					t.Errorf("%s is pinned to %v, want %v", service, pin.Values, want)
 				}

@@ -33,7 +33,8 @@ type RunOptions struct {
 	Detach, Remove bool
 	Folders        string // as in [UpOptions]
 	Images         ImageOptions
-	Streams        Streams
+	// Streams are not used with Detach. Then the container's input stays open if they have one, for `attach`.
+	Streams Streams
 	// Attach, if not nil, is called with the function that uses Streams, and may prepare a terminal for it.
 	Attach func(use func() error) error
 }

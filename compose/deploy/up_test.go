@@ -40,11 +40,11 @@ func TestUpChangesOnlyWhatDiffers(t *testing.T) {
 	u.wantSaid("Volume data Created", "differs-db-1 Started", "differs-migrate-1 Started", "differs-web-1 Healthy")
 	u.wantStates(shopIsUp)
 
-	u.must(u.up(shop, UpOptions{}))
-	u.wantNoWrites()
-	u.wantSaid("differs-db-1 Running", "differs-web-1 Running")
-
 	before := u.ids()
+	u.must(u.up(shop, UpOptions{}))
+	u.wantSaid("differs-db-1 Running", "differs-migrate-1 Started", "differs-web-1 Running")
+	u.wantReplaced(before)
+
 	u.must(u.up(strings.Replace(shop, "first", "second", 1), UpOptions{}))
 	u.wantReplaced(before, "db")
 	if secrets := u.objects(kindSecret); len(secrets) != 2 {
@@ -56,12 +56,12 @@ func TestUpChangesOnlyWhatDiffers(t *testing.T) {
 	u.must(u.up(changed, UpOptions{NoRecreate: true}))
 	u.wantReplaced(before)
 	u.must(u.up(changed, UpOptions{}))
-	u.wantReplaced(before, "migrate", "web") // a Job runs again for what waits for it
+	u.wantReplaced(before, "web")
 
 	before = u.ids()
 	u.must(u.up(changed, UpOptions{Services: []string{"db"}, ForceRecreate: true}))
 	u.wantReplaced(before, "db")
-	u.must(u.up(changed, UpOptions{}))
+	u.must(u.up(changed, UpOptions{Services: []string{"db"}}))
 	u.wantNoWrites()
 }
 

@@ -35,9 +35,14 @@ func (t *translation) setImage(s *service) {
 	}
 	// A digest in the reference changes with the image already.
 	if known.ID != "" && !strings.Contains(s.container.Image, "@") {
-		ids := s.pod.template.Annotations[compose.ImagesAnnotation] + "," + s.container.Name + "=" + known.ID
-		s.pod.template.Annotations[compose.ImagesAnnotation] = strings.TrimPrefix(ids, ",")
+		s.pod.noteImage(s.container.Name, known.ID)
 	}
+}
+
+// noteImage adds the image of a container or volume to [compose.ImagesAnnotation].
+func (p *pod) noteImage(user, id string) {
+	ids := p.template.Annotations[compose.ImagesAnnotation] + "," + user + "=" + id
+	p.template.Annotations[compose.ImagesAnnotation] = strings.TrimPrefix(ids, ",")
 }
 
 // setCommand follows Docker's daemon: an entrypoint drops the image's CMD, an empty one drops only the image's

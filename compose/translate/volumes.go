@@ -210,7 +210,13 @@ func (m *mounting) subPath(u user) (sub string) {
 func (m *mounting) mountImage(u user) {
 	u.mount.ReadOnly = true
 	image := &v1.ImageVolumeSource{Reference: u.mount.Source, PullPolicy: v1.PullIfNotPresent}
-	u.attach("image-"+hashOf(image.Reference), v1.VolumeSource{Image: image}, m.subPath(u))
+	mount := u.attach("image-"+hashOf(image.Reference), v1.VolumeSource{Image: image}, m.subPath(u))
+	for _, name := range m.project.ServiceNames() { // a new build of the image is an update
+		if s, id := m.project.Services[name], m.site.Images[name].ID; s.Build != nil && s.Image == image.Reference && id != "" {
+			u.pod.noteImage(mount.Name, id)
+			return
+		}
+	}
 }
 
 func (m *mounting) mountTmpfs(u user) {

@@ -17,7 +17,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/wire/orderwire"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
 )
 
@@ -40,6 +43,13 @@ func (p *Peer) Apply(what, manifest string) error {
 func (p *Peer) DeletePod(name string) error {
 	return p.verb("delete pod "+name, func(ctx context.Context, c *Client) error {
 		return c.Kube.CoreV1().Pods(namespace).Delete(ctx, name, metav1.DeleteOptions{})
+	})
+}
+
+// Order gives the only container of a pod one of Docker's verbs. It does not wait for the pod's peer.
+func (p *Peer) Order(verb podoptions.Verb, pod string) error {
+	return p.verb(fmt.Sprintf("docker %s %s", verb, pod), func(ctx context.Context, c *Client) error {
+		return peerhttp.At(c.Admin.Base, c.Admin.HTTP).Call(ctx, http.MethodPost, orderwire.Path(namespace, pod, verb), orderwire.Request{}, nil)
 	})
 }
 

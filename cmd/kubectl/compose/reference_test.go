@@ -25,29 +25,29 @@ const referenceHead = `# Compose commands
 
 The page is generated with ´UPDATE=1 go test -run TestReference ./cmd/kubectl/compose´; a test compares it with the program.
 
+´up´ tries every object and a pod of each changed service by a dry run. It prints all refusals at once, and then has changed nothing. It prints a service's notes only when it creates or replaces its containers, and warnings each time.
+
+´COMPOSE_FILE´, ´COMPOSE_PROJECT_NAME´, ´COMPOSE_PROFILES´, ´COMPOSE_ENV_FILES´, ´COMPOSE_REMOVE_ORPHANS´ and ´COMPOSE_IGNORE_ORPHANS´ work.
+
 ## Differences from Docker Compose
+
+These come from having several machines. [Others](compose.md#what-differs-from-docker) concern single keys.
 
 | topic | in Rookery |
 |---|---|
 | Namespace | A project has the namespace of its name, with ´-´ for ´_´. ´up´ refuses ´default´, the ´kube-´ namespaces, another project's, and one that has other workloads or Services. An existing one without these is used, also by a user who has only the role ´edit´ there. ´down´ never deletes it. |
-| Refusals | ´up´ tries every object and a pod of each changed service by a dry run. It prints all refusals at once, and then has changed nothing. |
-| Notes | ´up´ prints the notes of a service only when it creates or replaces its containers. Warnings come each time. |
 | Dead peers | ´stop´, ´down´ and ´up´ wait for a container on an unreachable peer only until the cluster has given it up, and then warn of it. Without quorum, ´up´ is refused, and ´ps´ warns that it shows the last known state. |
 | Edits | The files win: ´up´ undoes what ´rookery edit´, ´scale´ or ´rollout undo´ have changed in a service. |
-| Stopped services | ´stop´ and ´kill´ remove the pods, and ´restart´ makes new ones. Logs, and files that are in no volume, [stay on the peer](options.md#the-writable-layer) for the next start. ´logs´ and ´ps -a´ need that peer. |
-| ´--timeout´ | It can only shorten ´stop_grace_period´, and is 1 s at least. |
-| Jobs | A service that has completed runs again at ´up´ only if it failed, or if it or a service that waits for it has changed. ´start NAME´ and ´restart NAME´ run it again. |
-| Shared pods | Services that share a network namespace start and stop together. ´run´ works only for the one that owns the network. |
+| Stopped services | Logs, and files that are in no volume, [stay on the peer](options.md#the-writable-layer). ´logs´ and ´start´ need that peer, until the cluster gives it up. |
 | Giving up | ´up´ fails when an error of a container has lasted 10 s, or a pod has had no peer for 90 s; or when a rolling update has paused for 10 s at a container that fails. The cluster goes on trying. Replicas that no peer suits are only warned of, if another one runs. |
 | Edited files | Without [live folders](../guides/folders.md), a mounted file or ´:ro´ directory follows the next ´up´. ´restart´, ´start´ and ´kill -s HUP´ do not send it, and warn if it was edited. |
 | Project names | They are the whole cluster's. Files of another directory or machine with the same name are the same project, and ´up´ warns of that. |
 | Updates in steps | For a canary or blue/green update, ´up´ returns when the first new pod has started. |
-| Names | Containers are numbered by the age of their pods, and those that are being replaced come last. ´ps´ also shows the peer, and shows a command only if the file has one. |
-| Environment | ´COMPOSE_FILE´, ´COMPOSE_PROJECT_NAME´, ´COMPOSE_PROFILES´, ´COMPOSE_ENV_FILES´, ´COMPOSE_REMOVE_ORPHANS´ and ´COMPOSE_IGNORE_ORPHANS´ work. |
+| Peers | ´ps´ also shows the peer. It shows a command only if the file has one, since the image is on that peer. |
 
 ## Flags before the verb
 
-´--dry-run´ and the [cluster flags](commands.md#cluster-flags) may also stand behind it. ´--compatibility´ and ´--parallel´ are accepted, and change nothing.
+´--dry-run´ and the [cluster flags](commands.md#cluster-flags) may also stand behind it. ´--parallel´ is accepted, and changes nothing.
 
 `
 

@@ -72,9 +72,8 @@ this machine's, and the container runs here, unless the files mount that path to
 			return err
 		}
 		o.Mounts, o.IgnoreOrphans = changes.targets, isSet(model, "COMPOSE_IGNORE_ORPHANS")
-		if o.Images = images.options(s); !o.Detach {
-			o.Streams, o.Attach = t.streams(s)
-		}
+		o.Images = images.options(s)
+		o.Streams, o.Attach = t.streams(s)
 		name, err := project.Run(c.Context(), model, o)
 		if err == nil && o.Detach {
 			fmt.Fprintln(s.Out, name)

@@ -77,10 +77,6 @@ func (r *rule) complete(s types.ServiceConfig, o Options) (err error) {
 	if r.Exec.Privileged {
 		o.Warn(fmt.Sprintf("service %s: exec.privileged has no effect: a command has its container's privileges", s.Name))
 	}
-	if old, _ := r.Extensions["x-initialSync"].(bool); old && !r.InitialSync {
-		o.Warn("x-initialSync is DEPRECATED, please use the official `initial_sync` attribute")
-		r.InitialSync = true
-	}
 	if r.Path, err = o.Resolve(r.Path); err != nil {
 		return err
 	}

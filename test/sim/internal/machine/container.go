@@ -28,9 +28,9 @@ type Container struct {
 	ctx     context.Context // ends when it is killed
 	crash   func()
 	process inmemory.Process
-	group   group
-	disk    *Disk
-	mounts  []*Directory
+	*member
+	disk   *Disk
+	mounts []*Directory
 }
 
 func (e *engine) run(ctx context.Context, p inmemory.Process) int {
@@ -38,8 +38,9 @@ func (e *engine) run(ctx context.Context, p inmemory.Process) int {
 	c := &Container{
 		Machine: e.machine.cfg.Name, Pod: p.Spec.Labels[spec.LabelPodName], Env: map[string]string{},
 		crash: func() { _ = e.Kill(entry.(*member).id, 1, false) }, // it may have ended
-		ctx:   ctx, process: p, group: entry.(*member).group, disk: e.machine.Disk,
+		ctx:   ctx, process: p, member: entry.(*member), disk: e.machine.Disk,
 	}
+	c.paused.Store(false)
 	for _, v := range p.Spec.Env {
 		c.Env[v.Name] = v.Value
 	}
@@ -68,8 +69,8 @@ func (m *Machine) Containers() (all []*Container) {
 	return all
 }
 
-// Frozen tells whether the container's control group is.
-func (c *Container) Frozen() bool { return c.group.frozen() }
+// Frozen tells whether the control group of the container's pod is, or the container is paused.
+func (c *Container) Frozen() bool { return c.group.frozen() || c.paused.Load() }
 
 // Ended tells whether the container was killed.
 func (c *Container) Ended() bool { return c.ctx.Err() != nil }
@@ -87,7 +88,7 @@ func (c *Container) Sleep(d time.Duration) bool {
 	case <-c.process.Stop:
 	case <-c.ctx.Done():
 	}
-	for (c.group.frozen() || c.disk.snapshots.Load() > 0) && backoff.Sleep(c.ctx, thawLook) {
+	for (c.Frozen() || c.disk.snapshots.Load() > 0) && backoff.Sleep(c.ctx, thawLook) {
 	}
 	select {
 	case <-c.process.Stop:

@@ -1,0 +1,147 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
+	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
+)
+
+// composed makes a Deployment that of a Compose service, whose pods have their number in the variable REPLICA.
+func composed(manifest, container string) string {
+	const number = `{name: REPLICA, valueFrom: {fieldRef: {fieldPath: "metadata.annotations['` + replica.NumberAnnotation + `']"}}}`
+	options := fmt.Sprintf(`{"containers": {%q: {"restart": {"policy": "always"}}}}`, container)
+	return strings.NewReplacer(
+		"    metadata: {labels:", fmt.Sprintf("    metadata: {annotations: {%s: '%s'}, labels:", podoptions.Annotation, options),
+		"  replicas:", "  strategy: {type: Recreate}\n  replicas:",
+		"{name: web, image:", "{name: web, env: ["+number+"], image:",
+		"env: [{name: CLAIMS", "env: ["+number+", {name: CLAIMS",
+	).Replace(manifest)
+}
+
+// unit is a container by Docker's identity.
+type unit struct {
+	app    string
+	number int
+}
+
+func (u unit) containers(s *Site) (all []*machine.Container) {
+	for _, p := range s.Peers {
+		all = append(all, slices.DeleteFunc(p.Containers(u.app), func(c *machine.Container) bool {
+			return c.Env["REPLICA"] != strconv.Itoa(u.number) || c.Frozen()
+		})...)
+	}
+	return all
+}
+
+// pod returns that of the unit, once its peer has done what the verb wants and no other pod has its number.
+func (u unit) pod(s *Site, verb podoptions.Verb) (pod *v1.Pod) {
+	want := map[podoptions.Verb][]string{"stop": {"exited", "created"}, "kill": {"exited", "created"}, "pause": {"paused"}}[verb]
+	s.Await(3*time.Minute, fmt.Sprintf("%v to obey %s", u, verb), func() error {
+		pods, err := s.Serving()[0].Pods(u.app)
+		pods = slices.DeleteFunc(pods, func(p v1.Pod) bool { return replica.Number(&p) != u.number || p.Status.Phase == v1.PodFailed })
+		if err != nil || len(pods) != 1 {
+			return cmp.Or(err, error(lateError(s.describe)))
+		}
+		pod = &pods[0]
+		state, working := podoptions.StateOf(pod, pod.Spec.Containers[0].Name), len(u.containers(s))
+		if state.Pending != "" || verb.Halts() && (working > 0 || !slices.Contains(want, state.Status)) ||
+			!verb.Halts() && (working != 1 || state.Status != "running") {
+			return fmt.Errorf("%d processes work, and its state is %+v", working, state)
+		}
+		return nil
+	})
+	return pod
+}
+
+// What a user has stopped or paused does not work again until she says so, whatever happens to its pod or its machine.
+// All else runs, under its number. The records check the writes of notes.
+func TestOrdersHold(t *testing.T) {
+	forSeeds(t, 2, 200, func(t *testing.T, seed uint64) {
+		w := NewWalk(seed)
+		Run(t, pick(w, []int{3, 3, 3, 1}), func(s *Site) {
+			last := map[unit]podoptions.Verb{{notes, 1}: "start", {web, 1}: "start", {web, 2}: "start"}
+			units := []unit{{notes, 1}, {notes, 1}, {web, 1}, {web, 2}}
+			apply := func() {
+				w.version++
+				s.Must(s.Peers[0].Apply("both", composed(Service(notes, w.version), "service")+"\n---\n"+composed(Web(web, 2, w.version), "web")))
+			}
+			apply()
+			s.AwaitWrite(notes, time.Minute)
+			var halted sync.Map
+			go func() {
+				for range time.Tick(200 * time.Millisecond) {
+					for u, verb := range halted.Range {
+						if working := u.(unit).containers(s); len(working) > 0 {
+							s.Fatalf("%s works on %s after %s", working[0].Pod, working[0].Machine, verb)
+						}
+					}
+				}
+			}()
+			for range 6 {
+				u := pick(w, units)
+				verbs := []podoptions.Verb{"stop", "kill", "pause", "restart"}
+				if last[u] == "pause" {
+					verbs = []podoptions.Verb{"unpause", "unpause", "stop", "restart"}
+				} else if last[u].Stops() {
+					verbs = []podoptions.Verb{"start", "restart", "stop"}
+				}
+				before, verb := u.pod(s, last[u]), pick(w, verbs)
+				halted.Delete(u)
+				s.Must(pick(w, s.Peers).Order(verb, before.Name))
+				if after := u.pod(s, verb); after.UID != before.UID && u.app == web {
+					s.Fatalf("%s has replaced the pod", verb)
+				}
+				if last[u] = verb; verb.Halts() {
+					halted.Store(u, verb)
+				}
+				strike(w, s, u.pod(s, verb), apply)
+				for u := range maps.Keys(last) {
+					u.pod(s, last[u])
+				}
+			}
+			for u, verb := range last {
+				halted.Delete(u)
+				if verb.Halts() {
+					s.Must(s.Peers[0].Order("restart", u.pod(s, verb).Name))
+				}
+			}
+			s.AwaitWrite(notes, time.Minute)
+			s.Peers[0].AwaitReplicas(web, 2, time.Minute)
+		})
+	})
+}
+
+// strike has something happen to a pod, and returns when all peers serve again.
+func strike(w *Walk, s *Site, pod *v1.Pod, update func()) {
+	host, away := s.Peer(pod.Spec.NodeName), pick(w, []time.Duration{time.Second, 8 * time.Second, 2 * time.Minute})
+	pick(w, []func(){
+		host.ShutDown, host.CutPower, host.Crash, host.Unplug, s.Blackout, update,
+		func() { s.Must(host.DeletePod(pod.Name)) },
+		func() {
+			if len(s.Peers) > 1 {
+				s.Must(host.Drain(host.Name))
+			}
+		},
+	})()
+	time.Sleep(away)
+	for _, p := range s.Peers {
+		p.Repair()
+	}
+	for _, p := range s.Peers {
+		p.AwaitServing()
+	}
+	s.Await(time.Minute, "the peer to take pods", func() error { return s.Leader().Uncordon(host.Name) })
+	time.Sleep(time.Minute)
+}
