@@ -31,6 +31,7 @@ func aggregatedRoles() []rbacv1.ClusterRole {
 		}},
 		role("edit", rule(write, snapshots, "volumesnapshots"),
 			rule([]string{"create"}, "", "pods/start", "pods/stop", "pods/restart", "pods/kill", "pods/pause", "pods/unpause"),
+			rule([]string{"get"}, "", "pods/top"),    // not for view: command lines have passwords
 			rule(write, "rookery.io", "checkpoints"), // not their status, which names the data that is restored
 			rule(write, gateways, "httproutes", "grpcroutes", "tlsroutes", "backendtlspolicies")),
 		// A Source acts as any ServiceAccount of its namespace, which an admin may impersonate anyway. Its status names

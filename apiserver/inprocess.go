@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"sync"
 
@@ -21,7 +22,7 @@ type identityKey struct{}
 
 // ClientConfig returns a client of this very server with the given identity.
 // Requests pass the whole chain of filters without a socket; watches stream.
-// Protocol upgrades (exec, attach, port-forward) do not work through it. Group
+// Protocol upgrades (exec, attach, port-forward) need [Server.DialAs]. Group
 // system:authenticated is added. It may be used before Run, but answers to
 // callers outside system:masters need Run's informers.
 //
@@ -48,6 +49,46 @@ func (s *Server) UserConfig(u user.Info) *clientrest.Config {
 	cfg := s.ClientConfig("rookery")
 	cfg.Transport = &inProcess{server: s, user: onBehalf{u}}
 	return cfg
+}
+
+// DialAs returns a connection to this very server for one request of a user, which may be a protocol upgrade. It ends
+// with the server at the latest.
+func (s *Server) DialAs(u user.Info) net.Conn {
+	near, far := net.Pipe()
+	ctx, cancel := context.WithCancel(context.WithValue(s.life, identityKey{}, onBehalf{u}))
+	context.AfterFunc(ctx, func() { far.Close() })
+	server := &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.RemoteAddr = "127.0.0.1:0"
+			s.handler.ServeHTTP(w, r)
+		}),
+		BaseContext: func(net.Listener) context.Context { return ctx },
+	}
+	_ = server.Serve(&oneConn{far}) // it returns when it asks for a second connection, and serves the first meanwhile
+	return cancellingConn{near, cancel}
+}
+
+// oneConn is a listener that accepts one connection.
+type oneConn struct{ conn net.Conn }
+
+func (l *oneConn) Accept() (conn net.Conn, _ error) {
+	if conn, l.conn = l.conn, nil; conn == nil {
+		return nil, net.ErrClosed
+	}
+	return conn, nil
+}
+
+func (l *oneConn) Close() error   { return nil }
+func (l *oneConn) Addr() net.Addr { return &net.UnixAddr{Name: "pipe", Net: "unix"} }
+
+type cancellingConn struct {
+	net.Conn
+	cancel context.CancelFunc
+}
+
+func (c cancellingConn) Close() error {
+	c.cancel()
+	return c.Conn.Close()
 }
 
 // onBehalf is a user for whom this process asks, as opposed to one of its components.

@@ -58,10 +58,19 @@ func (s endpointSlices) GetEndpointSlices(namespace, service string) ([]*discove
 	return out, nil
 }
 
-// askAgent sends a request without a body to the agent of a node. A refusal is an error with the agent's code and words.
+// askAgent is [Server.openAgent] for a request whose answer says nothing.
 func (s *Server) askAgent(ctx context.Context, node, method, path string) error {
+	answer, err := s.openAgent(ctx, node, method, path)
+	if err != nil {
+		return err
+	}
+	return answer.Body.Close()
+}
+
+// openAgent sends a request without a body to the agent of a node. A refusal is an error with the agent's code and words.
+func (s *Server) openAgent(ctx context.Context, node, method, path string) (*http.Response, error) {
 	if s.cfg.Kubelet == nil {
-		return apierrors.NewServiceUnavailable("this server reaches no node")
+		return nil, apierrors.NewServiceUnavailable("this server reaches no node")
 	}
 	base, transport, err := s.cfg.Kubelet(ctx, node)
 	var answer *http.Response
@@ -70,11 +79,11 @@ func (s *Server) askAgent(ctx context.Context, node, method, path string) error 
 	}
 	switch code := peerhttp.Status(err); {
 	case err == nil:
-		return answer.Body.Close()
+		return answer, nil
 	case code == 0:
-		return apierrors.NewServiceUnavailable(fmt.Sprintf("its peer %s does not answer (%v): see `rookery status`", node, err))
+		return nil, apierrors.NewServiceUnavailable(fmt.Sprintf("its peer %s does not answer (%v): see `rookery status`", node, err))
 	default:
-		return &apierrors.StatusError{ErrStatus: metav1.Status{
+		return nil, &apierrors.StatusError{ErrStatus: metav1.Status{
 			Status: metav1.StatusFailure, Code: int32(code), Message: peerhttp.Plain(err).Error(),
 		}}
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/component-base/metrics/prometheus/slis"
 
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
+	"github.com/rundigitalplatform/rookery/apiserver/internal/inspection"
 	"github.com/rundigitalplatform/rookery/apiserver/internal/orders"
 	"github.com/rundigitalplatform/rookery/apiserver/openapi"
 )
@@ -30,6 +31,7 @@ func (s *Server) routes(api http.Handler, described ...openapi.Source) (http.Han
 		mux.Handle(path, h)
 	}
 	orders.Server{Client: s.client, Agent: s.askAgent, Fail: s.fail}.Register(mux)
+	inspection.Server{Client: s.client, Agent: s.openAgent, Fail: s.fail}.Register(mux)
 	docs := s.extensions.Documents(openapi.Handler(described...))
 	mux.Handle("/openapi/", docs)
 	s.installHealth(mux)

@@ -122,6 +122,16 @@ func (s *Server) mayList(ctx context.Context, u user.Info, resource string) bool
 	})
 }
 
+// PodNamespaces are the namespaces in which a user may list pods, sorted.
+func (s *Server) PodNamespaces(ctx context.Context, u user.Info) ([]string, error) {
+	names, err := s.namespacesOf(ctx, u)
+	return slices.DeleteFunc(names, func(namespace string) bool {
+		return !s.allows(ctx, authorizer.AttributesRecord{
+			User: u, Verb: "list", APIVersion: "v1", Resource: "pods", Namespace: namespace, ResourceRequest: true,
+		})
+	}), err
+}
+
 func (s *Server) namespacesOf(ctx context.Context, u user.Info) ([]string, error) {
 	names := []string{}
 	if s.mayList(ctx, u, "namespaces") {

@@ -22,7 +22,14 @@ func socketRoles() []rbacv1.ClusterRole {
 			rbac.NewRule("create").Groups("").Resources("events").RuleOrDie(),
 		}},
 		{ObjectMeta: metav1.ObjectMeta{Name: carried.SocketRestartRole}, Rules: []rbacv1.PolicyRule{
-			rbac.NewRule("patch").Groups("apps").Resources("deployments", "daemonsets").RuleOrDie(),
+			rbac.NewRule("create").Groups("").Resources("pods/restart").RuleOrDie(),
+		}},
+		{ObjectMeta: metav1.ObjectMeta{Name: carried.SocketStartStopRole}, Rules: []rbacv1.PolicyRule{
+			rbac.NewRule("create").Groups("").Resources("pods/start", "pods/stop").RuleOrDie(),
+		}},
+		{ObjectMeta: metav1.ObjectMeta{Name: carried.SocketExecRole}, Rules: []rbacv1.PolicyRule{
+			rbac.NewRule("get", "create").Groups("").Resources("pods/exec").RuleOrDie(),
+			rbac.NewRule("get").Groups("").Resources("pods/top").RuleOrDie(),
 		}},
 	}
 }

@@ -72,8 +72,7 @@ func (e *env) revokeSocketGrants(ctx context.Context) error {
 		return err == nil && of.DeletionTimestamp != nil
 	}
 	for _, b := range all.Items {
-		ofSocket := b.RoleRef.Name == carried.SocketRole || b.RoleRef.Name == carried.SocketRestartRole
-		if !ofSocket || !slices.ContainsFunc(b.Subjects, terminating) {
+		if !carried.IsSocketRole(b.RoleRef.Name) || !slices.ContainsFunc(b.Subjects, terminating) {
 			continue
 		}
 		if b.Subjects = slices.DeleteFunc(b.Subjects, terminating); len(b.Subjects) == 0 {

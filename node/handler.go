@@ -33,6 +33,7 @@ func (a *Agent) Handler() http.Handler {
 	}
 	a.stopped(mux)
 	a.signals(mux)
+	mux.HandleFunc("GET /top/{namespace}/{pod}/{container}", a.top)
 	a.kubelet(mux)
 	return mux
 }

@@ -35,6 +35,8 @@ type Config struct {
 	Identity *identity.Identity
 	DataDir  string
 	Mended   []string // files that were damaged at this start, and were put back; may be empty
+	// DockerHost is the path of the socket with Docker's API for root, in a directory of its own. Empty: there is none.
+	DockerHost string
 	// SecretsKeys has the keys that Secrets are encrypted with.
 	SecretsKeys keyring.File
 	Address     netip.Addr // at which the others reach this peer

@@ -3,6 +3,7 @@ package peer
 import (
 	"net/http"
 
+	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
@@ -28,6 +29,7 @@ func consoleRoutes(p *Peer, own *admin.Server, off switchoff.Site) http.Handler 
 	updates.New(as).Register(mux)
 
 	// Compose projects.
+	mux.Handle(dockerwire.Prefix, p.docker)
 	newErrands(p, as).Register(mux)
 	stopped.Routes{Allowed: as.Allowed, Nodes: p.api.Informers().Core().V1().Nodes().Lister(), Do: p.remote.Do}.Register(mux)
 

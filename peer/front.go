@@ -15,11 +15,13 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/bundles"
 	"github.com/rundigitalplatform/rookery/peer/front"
 	"github.com/rundigitalplatform/rookery/peer/images"
+	"github.com/rundigitalplatform/rookery/peer/internal/docker"
 )
 
-// composeFront makes the HTTP server and the kubelet's port.
+// composeFront makes the HTTP server, Docker's API and the kubelet's port.
 func (p *Peer) composeFront() {
 	p.server = &front.Server{Peer: p.port.VerifyPeer, User: p.api.User, Log: p.log}
+	p.docker = docker.New(p.api, p.log.With("component", "docker"))
 	p.kubelet = &front.Kubelet{
 		Self: p.id.Name(), Port: p.cfg.Ports.Kubelet, Server: p.server, Certificate: p.id.GetCertificate,
 		Handler: p.api.Kubelet(p.id.Name(), p.agent.Handler()), Sockets: p.machine.Sockets,

@@ -122,6 +122,7 @@ func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 	g.start("api", p.api.Run)
 	g.start("http", p.serve)
 	g.start("kubelet port", p.kubelet.Run)
+	g.start("Docker's socket", func(ctx context.Context) error { return p.docker.Run(ctx, p.cfg.DockerHost, p.id.Name()) })
 	g.start("routes", p.routes.Run)
 	g.start("network probes", p.prober.Run)
 	g.start("services", p.balancer.Run)

@@ -25,6 +25,7 @@ import (
 	"github.com/rundigitalplatform/rookery/network/services"
 	"github.com/rundigitalplatform/rookery/peer/alerting"
 	"github.com/rundigitalplatform/rookery/peer/front"
+	"github.com/rundigitalplatform/rookery/peer/internal/docker"
 	"github.com/rundigitalplatform/rookery/peer/internal/sitesettings"
 	"github.com/rundigitalplatform/rookery/peer/monitor"
 	"github.com/rundigitalplatform/rookery/peer/netcheck"
@@ -51,6 +52,7 @@ type outward struct {
 	alertFeed feed.Feed
 	server    *front.Server
 	kubelet   *front.Kubelet
+	docker    *docker.Server
 }
 
 // composeServices makes what leads to pods: DNS, the ingress proxy, the rules of Services, addresses on the LAN.

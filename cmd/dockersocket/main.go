@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/cmd/dockersocket/internal/engine"
+	"github.com/rundigitalplatform/rookery/internal/compose/dockerapi"
 )
 
 func main() {
@@ -45,7 +45,7 @@ func run(ctx context.Context, args []string) error {
 
 func serve(ctx context.Context, socket, dir string) error {
 	address := net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT"))
-	handler, err := engine.New("https://"+address, os.DirFS(dir), slog.Default())
+	account, err := dockerapi.Sidecar(address, os.DirFS(dir))
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func serve(ctx context.Context, socket, dir string) error {
 	}
 	listener.SetUnlinkOnClose(false) // a missing subPath would be made a directory
 	failed := make(chan error, 1)
-	go func() { failed <- http.Serve(listener, handler) }()
+	go func() { failed <- http.Serve(listener, dockerapi.New(slog.Default()).Handler(account)) }()
 	select {
 	case err := <-failed:
 		return err

@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/passkey"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/trial"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
+	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
 	"github.com/rundigitalplatform/rookery/peer"
 )
 
@@ -35,6 +36,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	}
 	cfg.SettlePool = []string{"/proc/self/exe", settlePoolVerb}
 	cfg.Pods.Trial = trial.Program()
+	cfg.DockerHost = dockerwire.Socket(c.DataDir)
 	cfg.ManualFirewall = c.ManualFirewall
 	cfg.Pods.DockerSocket = dockersocket.Program
 	cfg.Pods.FileTools = filetools.Program

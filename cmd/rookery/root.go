@@ -73,7 +73,7 @@ func rootCommand() *cobra.Command {
 	group("The cluster's machines", tokenCommand(), peersCommand(), settingsCommand(), upgradeCommand(), rebalanceCommand(), bundleCommand())
 	group("Health and troubleshooting", statusCommand(), problemsCommand(), alertsCommand(), usageCommand(),
 		crashesCommand(), netCommand(), reportCommand())
-	group("Applications", composeCommand(), syncCommand(), helmCommand())
+	group("Applications", composeCommand(), dockerEnvCommand(), syncCommand(), helmCommand())
 	group("Data and images", volumesCommand(), poolsCommand(), operationsCommand(), backupCommand(), recoverCommand(), imageCommand())
 	group("Access and keys", kubeconfigCommand(), consoleCommand(), usersCommand(), sessionsCommand(),
 		lanCACommand(), rotateCommand())

@@ -37,7 +37,7 @@ func (p *pod) socketAccount() string { return compose.SocketAccountPrefix + p.na
 func (m *mounting) mountSocket(u user) {
 	u.attach(socketName, v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{Medium: v1.StorageMediumMemory}}, socketFile)
 	const text = "%s is read-only, and shows %s containers on all peers, without their variables. " +
-		"Requests that create, change or enter containers are refused"
+		"Restarting, stopping or entering them needs a grant, and creating them is refused"
 	if account := m.plan.Namespace + ":" + u.pod.socketAccount(); slices.Contains(m.site.Granted, account) {
 		m.note(u.mount.key, text, u.mount.Source, "all projects'")
 	} else {

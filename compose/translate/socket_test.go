@@ -84,7 +84,7 @@ func TestAProgramThatControlsDockerIsTold(t *testing.T) {
 		"image: portainer/portainer-ce:2.21, " + socket:                                "rookery console",
 		"image: 'nas:5000/portainer/agent', " + socket:                                 "rookery console",
 		"image: containrrr/watchtower, environment: {DOCKER_HOST: 'tcp://proxy:2375'}": "image-updates",
-		"image: mcuadros/ofelia, " + socket:                                            "CronJob",
+		"image: crazymax/swarm-cronjob, " + socket:                                     "CronJob",
 		"image: portainer/portainer-ce, command: '-H tcp://192.0.2.7:2375'":            "",
 		"image: grafana/agent, " + socket:                                              "",
 	} {
@@ -118,4 +118,9 @@ networks: {front: {external: true}}`
 			}
 		}
 	}
+}
+
+func TestAProgramThatNeedsAGrantIsToldWhich(t *testing.T) {
+	o := translated(t, `services: {heal: {image: willfarrell/autoheal, volumes: ["/run/docker.sock:/run/docker.sock"]}}`)
+	o.wantFinding(compose.Warning, "services.heal.image", "--clusterrole rookery:docker-socket-restart --serviceaccount")
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -43,6 +44,11 @@ func (s *server) sendLog(w http.ResponseWriter, r *http.Request, find func() (Co
 	out := &flusher{w: w, left: limit}
 	defer out.flush()
 	var stdout, stderr io.Writer = out, out
+	kind := "text/plain"
+	if q.Get(dockerwire.FramesQuery) == "true" {
+		kind = dockerwire.Multiplexed
+		stdout, stderr = dockerwire.Frames{To: out, Stream: dockerwire.Stdout}, dockerwire.Frames{To: out, Stream: dockerwire.Stderr}
+	}
 	switch q.Get("stream") {
 	case "Stdout":
 		stderr = io.Discard
@@ -53,7 +59,7 @@ func (s *server) sendLog(w http.ResponseWriter, r *http.Request, find func() (Co
 		s.fail(w, &Error{http.StatusBadRequest, fmt.Sprintf("invalid stream type %q", q.Get("stream"))})
 		return
 	}
-	w.Header().Set("Content-Type", "text/plain")
+	w.Header().Set("Content-Type", kind)
 	if c.ID == "" {
 		return
 	}

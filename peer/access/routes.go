@@ -65,6 +65,9 @@ func commandRoutes() []route {
 		{v1 + "keys", peers, audited},
 		{v1 + "authorities", peers, audited},
 
+		// Docker's API. Each of its requests to the Kubernetes API is in the log too.
+		{v1 + "docker/", users, audited},
+
 		// Where peers may, one passes a command on.
 		{"DELETE " + v1 + "peers/{name}", admins, audited},
 		{"PUT " + v1 + "network/backend/{kind}", admins, audited},

@@ -105,6 +105,8 @@ func TestDockerSocket(t *testing.T) {
 	shows("docker inspect neighbour-db-1", "(?i)no such")
 	shows("docker rm -f sock-my_web-1", "is refused")
 	shows("docker restart sock-my_web-1", "rookery:docker-socket-restart")
+	shows("docker exec sock-my_web-1 true", "rookery:docker-socket-exec")
+	shows("docker stop sock-my_web-1", "rookery:docker-socket-start-stop")
 	shows(throughTraefik, "served")
 	if out := p.sh("cli", "docker inspect sock-my_web-1; cat /proc/mounts"); strings.Contains(out, "hunter2") ||
 		strings.Contains(out, "account") {
@@ -124,6 +126,11 @@ func TestDockerSocket(t *testing.T) {
 	})
 	shows("docker ps", "neighbour-db-1")
 	shows("docker restart neighbour-db-1", "is refused")
+
+	cluster.Sh(t, "h1", "rookery -n sock create rolebinding exec --clusterrole rookery:docker-socket-exec"+account)
+	shows("echo in | docker exec -i sock-my_web-1 sh -c 'cat; exit 3'; echo $?", "^in\n3")
+	shows("docker kill sock-my_web-1", "is refused")
+	tryDockerOnAPeer(t)
 
 	// Streams outlast the daemon.
 	start := func(stopped error) {

@@ -45,6 +45,10 @@ services:
 	if strings.TrimSpace(out) != "in\ncode 3" {
 		t.Errorf("run has printed %q", out)
 	}
+	contains(t, p.must("top"), "SERVICE", "PPID", "app", "echo ready")
+	contains(t, p.must("stats", "--no-stream"), "MEM USAGE / LIMIT", "verbs-app-1")
+	contains(t, p.must("events", "--json", "--since", "1h", "--until", "0s", "app"), `"action":"start"`, `"service":"app"`)
+	p.refused([]string{"events", "nothing"}, "no such service: nothing")
 	p.must("kill", "-s", "HUP", "app")
 	contains(t, p.must("logs", "app"), "app-1  | ready")
 	contains(t, shell(`$c up --exit-code-from check --attach-dependencies check; echo code $?`),

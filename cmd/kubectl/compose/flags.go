@@ -98,11 +98,8 @@ func missingVerbs() map[string]string {
 	return map[string]string{
 		"bridge":  "`rookery compose convert` prints the project as Kubernetes objects",
 		"commit":  "build an image with `build:`",
-		"events":  "use `rookery -n PROJECT events --watch`",
 		"export":  "`rookery compose cp` copies files, and `rookery volumes export` a volume",
 		"publish": "`rookery compose push` pushes the images that were built",
-		"stats":   "use `rookery -n PROJECT top pods`",
-		"top":     "use `rookery compose exec SERVICE ps`",
 	}
 }
 

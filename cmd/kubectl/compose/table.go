@@ -72,6 +72,7 @@ func headings[T any]() map[string]string {
 		titles[field.Name] = strings.ToUpper(word.ReplaceAllString(field.Name, "$1 $2"))
 	}
 	titles["RunningFor"], titles["ContainerName"] = "CREATED", "CONTAINER"
+	titles["CPUPerc"], titles["MemUsage"], titles["MemPerc"] = "CPU %", "MEM USAGE / LIMIT", "MEM %"
 	return titles
 }
 

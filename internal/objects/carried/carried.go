@@ -8,17 +8,33 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"runtime"
+	"slices"
+	"strings"
 )
 
-// The image of cmd/dockersocket, the one file in it, and the ClusterRoles with which it reads and restarts.
+// The image of cmd/dockersocket, the one file in it, and the ClusterRoles with which it reads and acts.
 const (
-	SocketImage       = "localhost/rookery-docker-socket:1"
-	SocketProgram     = "/docker-socket"
-	SocketRole        = "rookery:docker-socket"
-	SocketRestartRole = "rookery:docker-socket-restart"
+	SocketImage         = "localhost/rookery-docker-socket:1"
+	SocketProgram       = "/docker-socket"
+	SocketRole          = "rookery:docker-socket"
+	SocketRestartRole   = "rookery:docker-socket-restart"
+	SocketStartStopRole = "rookery:docker-socket-start-stop"
+	SocketExecRole      = "rookery:docker-socket-exec"
 	// OperatorRole is the ClusterRole that users know as operator. A site may have one of its own with that name.
 	OperatorRole = "rookery:operator"
 )
+
+// IsSocketRole tells whether a ClusterRole is one of those of cmd/dockersocket.
+func IsSocketRole(name string) bool {
+	return slices.Contains([]string{SocketRole, SocketRestartRole, SocketStartStopRole, SocketExecRole}, name)
+}
+
+// SocketGrant is the command that gives the ServiceAccount of a socket in the namespace own one of those roles in a
+// namespace.
+func SocketGrant(role, namespace, own, account string) string {
+	return fmt.Sprintf("rookery -n %s create rolebinding %s.%s.%s --clusterrole %s --serviceaccount %[2]s:%[3]s",
+		namespace, own, account, strings.TrimPrefix(role, SocketRole+"-"), role)
+}
 
 // FileTools is the name of cmd/filetools in an exec with options. The peer provides it, not the image.
 const FileTools = "rookery-filetools"

@@ -1,10 +1,11 @@
-// Package filetools has the forms of tar, test, readlink and rm that `rookery compose cp` and `watch` run in a container,
-// so that the image needs none. It confines nothing itself: cmd/filetools is an ordinary process of the container.
+// Package filetools has the forms of tar, test, readlink, stat and rm that `cp` and `watch` run in a container, so that
+// the image needs none. It confines nothing itself: cmd/filetools is an ordinary process of the container.
 package filetools
 
 import (
 	"archive/tar"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/archive"
 )
 
-// ErrFalse is the negative answer of test.
+// ErrFalse is the negative answer of test, and that of stat for a file that does not exist.
 var ErrFalse = errors.New("the test is false")
 
 // Run runs a command, which begins with the name of the tool.
@@ -32,6 +33,8 @@ func Run(ctx context.Context, command []string, in io.Reader, out io.Writer) err
 			return ErrFalse
 		}
 		return nil
+	case is("stat", ""):
+		return stat(out, command[1])
 	case is("readlink", "-f", ""):
 		target, err := filepath.EvalSymlinks(command[2])
 		if err == nil {
@@ -48,6 +51,27 @@ func Run(ctx context.Context, command []string, in io.Reader, out io.Writer) err
 		return remove(command[3:])
 	}
 	return fmt.Errorf("this peer has no file tool for %q: use a rookery of the peer's version", command)
+}
+
+// stat prints Docker's description of a path, as JSON.
+func stat(out io.Writer, file string) error {
+	info, err := os.Lstat(file)
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
+		return ErrFalse
+	} else if err != nil {
+		return err
+	}
+	described := map[string]any{"name": filepath.Base(file), "size": info.Size(), "mode": info.Mode(), "mtime": info.ModTime()}
+	if info.Mode()&os.ModeSymlink != 0 {
+		target, err := filepath.EvalSymlinks(file)
+		if err != nil { // it leads nowhere
+			if target, err = os.Readlink(file); err != nil {
+				return err
+			}
+		}
+		described["linkTarget"] = target
+	}
+	return json.NewEncoder(out).Encode(described)
 }
 
 func pack(ctx context.Context, out io.Writer, dir, name string) error {

@@ -1,4 +1,4 @@
-package engine
+package dockerapi
 
 import (
 	"io"
@@ -45,9 +45,11 @@ func info(v *view, _ *http.Request) (any, error) {
 	for _, c := range v.all {
 		if c.running() {
 			i.ContainersRunning++
+		} else if c.alive() {
+			i.ContainersPaused++
 		}
 	}
-	i.ContainersStopped, i.Swarm.LocalNodeState = i.Containers-i.ContainersRunning, "inactive"
+	i.ContainersStopped, i.Swarm.LocalNodeState = i.Containers-i.ContainersRunning-i.ContainersPaused, "inactive"
 	return i, err
 }
 
@@ -85,7 +87,7 @@ func inspectNetwork(v *view, r *http.Request) (any, error) {
 	}
 	found := network.Inspect{Network: all[i], Containers: map[string]network.EndpointResource{}}
 	for _, c := range v.all {
-		if e := c.NetworkSettings.Networks[found.Name]; e != nil && c.running() {
+		if e := c.NetworkSettings.Networks[found.Name]; e != nil && c.alive() {
 			found.Containers[c.ID] = network.EndpointResource{
 				Name: c.name, EndpointID: e.EndpointID, IPv4Address: netip.PrefixFrom(e.IPAddress, e.IPPrefixLen),
 				IPv6Address: netip.PrefixFrom(e.GlobalIPv6Address, e.GlobalIPv6PrefixLen),

@@ -1,4 +1,4 @@
-package engine
+package dockerapi
 
 import (
 	"cmp"
@@ -28,9 +28,8 @@ func (s *server) stats(w http.ResponseWriter, r *http.Request, c *instance) erro
 	}
 	var usage v1.ResourceList
 	for asked := (time.Time{}); ; {
-		// All streams ask in the same second, and so share a view.
 		if now := time.Now().Truncate(usageEvery); !now.Equal(asked) {
-			if usage, err = s.usage(r.Context(), c.ID); codeOf(err) == http.StatusNotFound {
+			if c, usage, err = s.usage(r.Context(), c); codeOf(err) == http.StatusNotFound {
 				return nil // the container is gone
 			} else if err != nil {
 				return err
@@ -51,28 +50,28 @@ func (s *server) stats(w http.ResponseWriter, r *http.Request, c *instance) erro
 	}
 }
 
-// usage is empty for a container that does not run, or has not been measured yet.
-func (s *server) usage(ctx context.Context, id string) (v1.ResourceList, error) {
-	c, err := s.find(ctx, id)
-	if err != nil || !c.running() {
-		return nil, err
-	}
+// usage is empty for a container that does not run, or has not been measured yet. Then it looks whether the container
+// has another pod, and returns it as it is now.
+func (s *server) usage(ctx context.Context, c *instance) (*instance, v1.ResourceList, error) {
 	var metrics struct {
 		Containers []struct {
 			Name  string
 			Usage v1.ResourceList
 		}
 	}
-	err = s.cluster.call(ctx, http.MethodGet, "/apis/metrics.k8s.io/v1beta1"+c.podPath(), nil, &metrics)
-	if err != nil && codeOf(err) != http.StatusNotFound {
-		return nil, err
+	if c.pod.Name != "" {
+		path := "/apis/metrics.k8s.io/v1beta1/namespaces/" + c.pod.Namespace + "/pods/" + c.pod.Name
+		if err := s.cluster.call(ctx, http.MethodGet, path, nil, &metrics); err != nil && codeOf(err) != http.StatusNotFound {
+			return nil, nil, err
+		}
 	}
 	for _, m := range metrics.Containers {
 		if m.Name == c.spec.Name {
-			return m.Usage, nil
+			return c, m.Usage, nil
 		}
 	}
-	return nil, nil
+	c, err := s.find(ctx, c.ID)
+	return c, nil, err
 }
 
 // counters keeps CPU time by container, for clients that compare the answers of two requests.
@@ -90,6 +89,9 @@ type counter struct {
 func (m *counters) count(id string, cores float64) (before, after container.CPUStats) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.all == nil {
+		m.all = map[string]counter{}
+	}
 	now := time.Now()
 	maps.DeleteFunc(m.all, func(_ string, c counter) bool { return now.Sub(c.at) > time.Hour })
 	last, known := m.all[id]

@@ -1,4 +1,4 @@
-package engine
+package dockerapi
 
 import (
 	"cmp"
@@ -62,8 +62,10 @@ func (f filters) labelled(labels map[string]string) bool {
 	})
 }
 
-func isSet(r *http.Request, key string) bool {
-	return !slices.Contains([]string{"", "0", "no", "false", "none"}, strings.ToLower(r.FormValue(key)))
+func isSet(r *http.Request, key string) bool { return isTrue(r.FormValue(key)) }
+
+func isTrue(value string) bool {
+	return !slices.Contains([]string{"", "0", "no", "false", "none"}, strings.ToLower(value))
 }
 
 // timeOf reads seconds since 1970, with a fraction. It is zero if there are none, and for an earlier time, such as the

@@ -1,0 +1,74 @@
+// Package inspection serves the subresources of pods that package dockerwire names: a container's processes, and its
+// log with the streams apart. The pod's peer has both. Package apiserver has authorized the request.
+package inspection
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/util/flushwriter"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
+)
+
+// Server passes requests on to agents.
+type Server struct {
+	// Client has the server's own rights.
+	Client kubernetes.Interface
+	// Agent sends a request without a body to the agent of a node, and returns its refusal as an error.
+	Agent func(ctx context.Context, node, method, path string) (*http.Response, error)
+	// Fail answers with an error's Status.
+	Fail func(http.ResponseWriter, *http.Request, error)
+}
+
+// Register adds the subresources to mux.
+func (s Server) Register(mux *http.ServeMux) {
+	mux.HandleFunc("GET "+dockerwire.TopPath("{namespace}", "{pod}"), func(w http.ResponseWriter, r *http.Request) {
+		s.relay(w, r, "/top", nil)
+	})
+	mux.HandleFunc("GET "+dockerwire.LogPath("{namespace}", "{pod}"), func(w http.ResponseWriter, r *http.Request) {
+		query := r.URL.Query()
+		query.Set(dockerwire.FramesQuery, "true")
+		s.relay(w, r, "/containerLogs", query)
+	})
+}
+
+func (s Server) relay(w http.ResponseWriter, r *http.Request, route string, query url.Values) {
+	answer, err := s.open(r, route, query)
+	if err != nil {
+		s.Fail(w, r, err)
+		return
+	}
+	defer answer.Body.Close()
+	w.Header().Set("Content-Type", answer.Header.Get("Content-Type"))
+	if _, err := io.Copy(flushwriter.Wrap(w), answer.Body); err != nil {
+		panic(http.ErrAbortHandler) // so that the client does not take it for complete
+	}
+}
+
+func (s Server) open(r *http.Request, route string, query url.Values) (*http.Response, error) {
+	pod, err := s.Client.CoreV1().Pods(r.PathValue("namespace")).Get(r.Context(), r.PathValue("pod"), metav1.GetOptions{})
+	if err != nil {
+		return nil, err
+	}
+	container := r.URL.Query().Get("container")
+	if container == "" && len(pod.Spec.Containers) == 1 {
+		container = pod.Spec.Containers[0].Name
+	}
+	switch {
+	case !slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool { return c.Name == container }):
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("pod %s has no container %q: name one of its containers", pod.Name, container))
+	case pod.Spec.NodeName == "":
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("pod %s is on no peer yet: see `rookery status`", pod.Name))
+	}
+	return s.Agent(r.Context(), pod.Spec.NodeName, http.MethodGet, path.Join(route, pod.Namespace, pod.Name, container)+"?"+query.Encode())
+}

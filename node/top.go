@@ -1,0 +1,77 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os/user"
+	"strconv"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
+	"github.com/rundigitalplatform/rookery/node/plan"
+	"github.com/rundigitalplatform/rookery/runtime"
+)
+
+// maxCommandLine bounds one in an answer of top, since a container chooses its length.
+const maxCommandLine = 4096
+
+// top answers with a [dockerwire.Top].
+func (a *Agent) top(w http.ResponseWriter, r *http.Request) {
+	pod := streams{a}.find(r.PathValue("namespace"), r.PathValue("pod"))
+	if pod == nil {
+		http.Error(w, fmt.Sprintf("pod %q is not on this peer", r.PathValue("pod")), http.StatusNotFound)
+		return
+	}
+	all, err := processesOf(r.Context(), pod, r.PathValue("container"))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	if err := json.NewEncoder(w).Encode(topOf(all, time.Now())); err != nil {
+		a.log.Debug("send the processes of a container", "err", err)
+	}
+}
+
+func processesOf(ctx context.Context, w *worker, name string) ([]runtime.Process, error) {
+	lister, has := w.a.cfg.Runtime.(runtime.Processes)
+	if !has {
+		return nil, errors.New("the container runtime cannot list processes")
+	}
+	w.mu.Lock()
+	actual := plan.Newest(w.view.sandbox, name)
+	if actual == nil || actual.State != runtime.Running {
+		w.mu.Unlock()
+		return nil, fmt.Errorf("container %s is not running", name)
+	}
+	sandbox, id := *w.view.sandbox, actual.ID
+	w.mu.Unlock()
+	return lister.Processes(ctx, sandbox, id)
+}
+
+// topOf writes processes as `ps -ef` does. As in Docker, users have the names that the machine knows.
+func topOf(all []runtime.Process, now time.Time) dockerwire.Top {
+	top := dockerwire.Top{Titles: []string{"UID", "PID", "PPID", "C", "STIME", "TTY", "TIME", "CMD"}}
+	for _, p := range all {
+		owner, since, spent := strconv.FormatUint(p.UID, 10), "15:04", int(p.CPU.Seconds())
+		if known, err := user.LookupId(owner); err == nil {
+			owner = known.Username
+		}
+		if p.Started.Year() != now.Year() {
+			since = "2006"
+		} else if p.Started.YearDay() != now.YearDay() {
+			since = "Jan02"
+		}
+		top.Processes = append(top.Processes, []string{
+			owner, strconv.Itoa(p.PID), strconv.Itoa(p.Parent), strconv.Itoa(int(min(99, 100*p.CPU/max(now.Sub(p.Started), time.Second)))),
+			p.Started.Format(since), cmp.Or(p.Terminal, "?"), fmt.Sprintf("%02d:%02d:%02d", spent/3600, spent/60%60, spent%60),
+			printable.Short(p.Command, maxCommandLine),
+		})
+	}
+	return top
+}
