@@ -60,7 +60,7 @@ func longRunning(_ *http.Request, i *request.RequestInfo) bool {
 	case !i.IsResourceRequest:
 		return false
 	}
-	return slices.Contains([]string{"exec", "attach", "log", "portforward", "proxy"}, i.Subresource)
+	return slices.Contains([]string{"exec", "attach", "log", "portforward", "proxy", "commit"}, i.Subresource)
 }
 
 func (s *Server) withPanicRecovery(h http.Handler) http.Handler {

@@ -31,7 +31,7 @@ func (s *Server) routes(api http.Handler, described ...openapi.Source) (http.Han
 		mux.Handle(path, h)
 	}
 	orders.Server{Client: s.client, Agent: s.askAgent, Fail: s.fail}.Register(mux)
-	inspection.Server{Client: s.client, Agent: s.openAgent, Fail: s.fail}.Register(mux)
+	inspection.Server{Client: s.client, Agent: s.openAgent, IsAdmin: s.IsAdmin, Fail: s.fail}.Register(mux)
 	docs := s.extensions.Documents(openapi.Handler(described...))
 	mux.Handle("/openapi/", docs)
 	s.installHealth(mux)

@@ -33,7 +33,8 @@ func (a *Agent) Handler() http.Handler {
 	}
 	a.stopped(mux)
 	a.signals(mux)
-	mux.HandleFunc("GET /top/{namespace}/{pod}/{container}", a.top)
+	mux.HandleFunc("GET /top/{namespace}/{pod}/{container}", a.onContainer(top))
+	mux.HandleFunc("POST /commit/{namespace}/{pod}/{container}", a.onContainer(commit))
 	a.kubelet(mux)
 	return mux
 }

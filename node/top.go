@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os/user"
 	"strconv"
 	"time"
@@ -20,25 +21,28 @@ import (
 // maxCommandLine bounds one in an answer of top, since a container chooses its length.
 const maxCommandLine = 4096
 
-// top answers with a [dockerwire.Top].
-func (a *Agent) top(w http.ResponseWriter, r *http.Request) {
-	pod := streams{a}.find(r.PathValue("namespace"), r.PathValue("pod"))
-	if pod == nil {
-		http.Error(w, fmt.Sprintf("pod %q is not on this peer", r.PathValue("pod")), http.StatusNotFound)
-		return
-	}
-	all, err := processesOf(r.Context(), pod, r.PathValue("container"))
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusConflict)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	if err := json.NewEncoder(w).Encode(topOf(all, time.Now())); err != nil {
-		a.log.Debug("send the processes of a container", "err", err)
+// onContainer answers with what f returns of the container that the path names, as JSON.
+func (a *Agent) onContainer(f func(ctx context.Context, w *worker, name string, query url.Values) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		pod := streams{a}.find(r.PathValue("namespace"), r.PathValue("pod"))
+		if pod == nil {
+			http.Error(w, fmt.Sprintf("pod %q is not on this peer", r.PathValue("pod")), http.StatusNotFound)
+			return
+		}
+		answer, err := f(r.Context(), pod, r.PathValue("container"), r.URL.Query())
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusConflict)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		if err := json.NewEncoder(w).Encode(answer); err != nil {
+			a.log.Debug("send an answer", "path", r.URL.Path, "err", err)
+		}
 	}
 }
 
-func processesOf(ctx context.Context, w *worker, name string) ([]runtime.Process, error) {
+// top returns the processes of a container, as a [dockerwire.Top].
+func top(ctx context.Context, w *worker, name string, _ url.Values) (any, error) {
 	lister, has := w.a.cfg.Runtime.(runtime.Processes)
 	if !has {
 		return nil, errors.New("the container runtime cannot list processes")
@@ -51,7 +55,8 @@ func processesOf(ctx context.Context, w *worker, name string) ([]runtime.Process
 	}
 	sandbox, id := *w.view.sandbox, actual.ID
 	w.mu.Unlock()
-	return lister.Processes(ctx, sandbox, id)
+	all, err := lister.Processes(ctx, sandbox, id)
+	return topOf(all, time.Now()), err
 }
 
 // topOf writes processes as `ps -ef` does. As in Docker, users have the names that the machine knows.

@@ -26,7 +26,7 @@ func dockerEnvCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "docker-env", Short: "Print the variables with which Docker's command line reaches the cluster", Args: cobra.NoArgs,
 		Long: `With them, docker finds a container by its name on any peer, for ps, logs, exec, inspect, stats, top, events, cp,
-start, stop, restart, kill and pause. It creates and removes nothing. A real Docker is left alone.
+start, stop, restart, kill and pause. It creates and removes no container. A real Docker is left alone.
 
 Root on a peer gets that peer's socket. Anybody else gets the API's port and the rights of their kubeconfig, whose
 certificate and key are copied below ~/.config/rookery/docker.`,

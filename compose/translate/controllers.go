@@ -71,7 +71,7 @@ func (t *translation) warnOfControllers() {
 		for name, instead := range dockerControllers() {
 			if strings.HasSuffix("/"+repository(s.Image), "/"+name) {
 				t.plan.Ineffective = append(t.plan.Ineffective, s.Name)
-				t.warn(s.key("image"), "%s will not work: it has to control Docker, and docker.sock creates nothing here. "+
+				t.warn(s.key("image"), "%s will not work: it has to control Docker, and docker.sock creates no containers here. "+
 					"Instead, %s. Remove the service, or give it `profiles: [docker]`", name, instead)
 			}
 		}

@@ -222,6 +222,19 @@ func (m *Manager) Load(ctx context.Context, archive io.Reader) ([]string, error)
 	if err != nil {
 		return nil, err
 	}
+	return m.noteLoaded(ctx, names, digests)
+}
+
+// Adopt has an image that the engine has just made count as loaded by hand.
+func (m *Manager) Adopt(ctx context.Context, id string) error {
+	image, err := m.cfg.Engine.Image(ctx, id)
+	if err == nil {
+		_, err = m.noteLoaded(ctx, image.Names, manifests{})
+	}
+	return err
+}
+
+func (m *Manager) noteLoaded(ctx context.Context, names []string, digests manifests) ([]string, error) {
 	m.mu.Lock()
 	clear(m.seen)
 	maps.DeleteFunc(m.loads, func(_ string, at time.Time) bool { return time.Since(at) > noteTime })

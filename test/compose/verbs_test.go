@@ -48,6 +48,9 @@ services:
 	contains(t, p.must("top"), "SERVICE", "PPID", "app", "echo ready")
 	contains(t, p.must("stats", "--no-stream"), "MEM USAGE / LIMIT", "verbs-app-1")
 	contains(t, p.must("events", "--json", "--since", "1h", "--until", "0s", "app"), `"action":"start"`, `"service":"app"`)
+	contains(t, shell(`$c export -o all.tar app && tar tf all.tar | grep -E '^(proc/|tmp/note|etc/hosts)' | xargs echo has`),
+		"has proc/ tmp/note.txt\n")
+	contains(t, p.must("commit", "-m", "why", "-c", "ENV A=b", "app", "verbs:committed"), "Committed")
 	p.refused([]string{"events", "nothing"}, "no such service: nothing")
 	p.must("kill", "-s", "HUP", "app")
 	contains(t, p.must("logs", "app"), "app-1  | ready")

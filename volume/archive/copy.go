@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -31,16 +32,30 @@ func (o *Owner) take(h *tar.Header) {
 // Pack writes a file, link or directory under another name; with the name ".", only a directory's contents. Unlike that
 // of [Write], the archive suits any tar, also BusyBox's: it has no holes and no extended attributes.
 func Pack(ctx context.Context, w io.Writer, source, name string, owner *Owner) error {
+	return pack(ctx, w, source, name, owner, nil)
+}
+
+// PackRoot is [Pack] for all files of this process, without what is mounted at these absolute paths. The directory of a
+// mount stays, empty.
+func PackRoot(ctx context.Context, w io.Writer, mounts []string) error {
+	return pack(ctx, w, "/", ".", nil, mounts)
+}
+
+func pack(ctx context.Context, w io.Writer, source, name string, owner *Owner, mounts []string) error {
 	t := writer{out: &output{ctx: ctx, to: w}, first: map[inode]string{}, portable: func(h *tar.Header) {
 		h.Format, h.PAXRecords, h.AccessTime, h.ChangeTime = tar.FormatGNU, nil, time.Time{}, time.Time{}
 		owner.take(h)
 	}}
 	t.Writer = tar.NewWriter(t.out)
 	err := beneath.Walk(source, func(file string, fd int, stat *unix.Stat_t) error {
-		if entry := path.Join(name, file); entry != "." {
+		mounted := file != "" && slices.Contains(mounts, "/"+file)
+		if entry := path.Join(name, file); entry != "." && (!mounted || stat.Mode&unix.S_IFMT == unix.S_IFDIR) {
 			if err := t.add(entry, fd, stat); err != nil {
 				return fmt.Errorf("pack %s: %w", filepath.Join(source, file), err)
 			}
+		}
+		if mounted {
+			return beneath.ErrSkip
 		}
 		return nil
 	})

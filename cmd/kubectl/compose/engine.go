@@ -45,9 +45,9 @@ func (s *session) engine(ctx context.Context, services []string) (engine, error)
 	return engine{peerhttp.At(client.Config.Host, shared), project.Namespace, services}, err
 }
 
-// open asks for a path of Docker's API. The caller closes the body of the answer.
-func (e engine) open(ctx context.Context, path string, query url.Values) (*http.Response, error) {
-	answer, err := e.peer.Open(ctx, http.MethodGet, dockerwire.Prefix+path+"?"+query.Encode(), nil)
+// open sends a request to Docker's API. The caller closes the body of the answer.
+func (e engine) open(ctx context.Context, method, path string, query url.Values) (*http.Response, error) {
+	answer, err := e.peer.Open(ctx, method, dockerwire.Prefix+path+"?"+query.Encode(), nil)
 	if refusal, is := errors.AsType[*peerhttp.Refusal](err); is && refusal.Reason == "" && refusal.Code == http.StatusNotFound {
 		return nil, errors.New("the peer is too old for this verb: run `rookery upgrade`")
 	}
@@ -55,7 +55,7 @@ func (e engine) open(ctx context.Context, path string, query url.Values) (*http.
 }
 
 func (e engine) get(ctx context.Context, path string, query url.Values, into any) error {
-	answer, err := e.open(ctx, path, query)
+	answer, err := e.open(ctx, http.MethodGet, path, query)
 	if err != nil {
 		return err
 	}

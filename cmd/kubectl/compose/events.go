@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,7 +44,7 @@ func eventsCommand(s *session) *cobra.Command {
 				}
 			}
 		}
-		answer, err := e.open(c.Context(), "events", query)
+		answer, err := e.open(c.Context(), http.MethodGet, "events", query)
 		if err != nil {
 			return err
 		}

@@ -97,8 +97,6 @@ func missingFlags(f *pflag.FlagSet, instead string, names ...string) {
 func missingVerbs() map[string]string {
 	return map[string]string{
 		"bridge":  "`rookery compose convert` prints the project as Kubernetes objects",
-		"commit":  "build an image with `build:`",
-		"export":  "`rookery compose cp` copies files, and `rookery volumes export` a volume",
 		"publish": "`rookery compose push` pushes the images that were built",
 	}
 }

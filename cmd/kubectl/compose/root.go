@@ -80,7 +80,7 @@ Verbs other than up, run, watch, pull, build, push, config and convert need no f
 		watchCommand(s), pushCommand(s),
 		configCommand(s), convertCommand(s), lsCommand(s), adoptCommand(s), handBackCommand(s), versionCommand(s),
 	)
-	compose.AddCommand(topCommand(s), statsCommand(s), eventsCommand(s))
+	compose.AddCommand(topCommand(s), statsCommand(s), eventsCommand(s), exportCommand(s), commitCommand(s))
 	addMissingVerbs(compose)
 	// Flags before the verb are parsed by themselves, so that -f and -p can mean something else behind `logs` and `run`.
 	root := &cobra.Command{Use: "rookery", TraverseChildren: true}

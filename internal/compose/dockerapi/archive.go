@@ -2,8 +2,10 @@ package dockerapi
 
 import (
 	"archive/tar"
+	"bufio"
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -94,7 +96,7 @@ func (s *server) stat(ctx context.Context, c *instance, file string) (stat conta
 	var out said
 	switch err := s.fileTool(ctx, c, nil, &out, "stat", file); {
 	case errors.Is(err, errFalse):
-		return stat, fail(http.StatusNotFound, "Could not find the file %s in container %s", file, c.name)
+		return stat, fail(http.StatusNotFound, "Could not find the file %s in container %s", path.Clean(file), c.name)
 	case err != nil:
 		return stat, err
 	}
@@ -168,12 +170,32 @@ func (s *server) putArchive(_ http.ResponseWriter, r *http.Request, c *instance)
 	}
 	uid, gid := c.user()
 	return s.fileTool(r.Context(), c, func(to io.Writer) error {
-		if !isTrue(r.URL.Query().Get("copyUIDGID")) {
-			_, err := io.Copy(to, r.Body)
+		files, err := plain(r.Body)
+		if err != nil {
 			return err
+		} else if isTrue(r.URL.Query().Get("copyUIDGID")) {
+			return rewrite(to, files, func(h *tar.Header) { h.Uid, h.Gid, h.Uname, h.Gname = uid, gid, "", "" })
 		}
-		return rewrite(to, r.Body, func(h *tar.Header) { h.Uid, h.Gid, h.Uname, h.Gname = uid, gid, "", "" })
+		_, err = io.Copy(to, files)
+		return err
 	}, io.Discard, "tar", "-xpf", "-", "-C", dir)
+}
+
+// plain undoes gzip, if an archive has that.
+func plain(archive io.Reader) (io.Reader, error) {
+	buffered := bufio.NewReader(archive)
+	if magic, _ := buffered.Peek(2); string(magic) == "\x1f\x8b" { // an error recurs at the next read
+		return gzip.NewReader(buffered)
+	}
+	return buffered, nil
+}
+
+// export sends all files of a container, but those of its mounts.
+func (s *server) export(w http.ResponseWriter, r *http.Request, c *instance) error {
+	if err := s.checkEntry(r.Context(), c); err != nil {
+		return err
+	}
+	return s.fileTool(r.Context(), c, nil, &lateAnswer{w, "application/x-tar"}, "tar", "-cf", "-", "--one-file-system", "/")
 }
 
 // rewrite copies a tar archive with other headers. It ends the copy only if all of from could be read.

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -81,7 +82,14 @@ func refusalOf(answer *http.Response, err error) error {
 	return fail(answer.StatusCode, "%s", status.Message)
 }
 
+// call is a short request. It runs to its end, since the API logs an error for each that is abandoned, and Docker's
+// client abandons many.
 func (c Caller) call(ctx context.Context, method, path string, in, out any) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
 	answer, err := c.open(ctx, method, path, in)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package dockerapi
 
 import (
 	"cmp"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strconv"
@@ -60,4 +61,28 @@ func (s *server) top(w http.ResponseWriter, r *http.Request, c *instance) error 
 		return err
 	}
 	return send(w, top)
+}
+
+// commit makes an image of a container, on its peer.
+func (s *server) commit(w http.ResponseWriter, r *http.Request, c *instance) error {
+	query := r.URL.Query()
+	if c.pod.Name == "" {
+		return fail(http.StatusConflict, "container %s has no pod: start it with `rookery compose start`", c.name)
+	}
+	if name := query.Get("repo"); strings.LastIndex(name, ":") > strings.LastIndex(name, "/") { // it may have the tag
+		query.Set("repo", name[:strings.LastIndex(name, ":")])
+		query.Set("tag", name[strings.LastIndex(name, ":")+1:])
+	}
+	query.Set("container", c.spec.Name)
+	query.Set("pause", strconv.FormatBool(isTrue(cmp.Or(query.Get("pause"), "true"))))
+	answer, err := s.cluster.open(r.Context(), http.MethodPost, dockerwire.CommitPath(c.pod.Namespace, c.pod.Name)+"?"+query.Encode(), nil)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	var made container.CommitResponse
+	if err := json.NewDecoder(answer.Body).Decode(&made); err != nil {
+		return err
+	}
+	return sendAs(w, http.StatusCreated, made)
 }

@@ -1,9 +1,10 @@
 // Package dockerapi serves the Docker Engine API from the Kubernetes API, for the containers of all peers. It creates
-// and removes nothing. It acts with the rights of a [Caller], so RBAC decides what it shows and does. The sidecar
+// and removes none. It acts with the rights of a [Caller], so RBAC decides what it shows and does. The sidecar
 // cmd/dockersocket serves it as a ServiceAccount, and peer/internal/docker as the daemon's users.
 package dockerapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -83,6 +84,8 @@ func (s *server) routes() map[string]handler {
 		"GET /containers/{id}/top":      s.act(carried.SocketExecRole, s.top),
 		"GET /containers/{id}/archive":  s.act(carried.SocketExecRole, s.getArchive),
 		"PUT /containers/{id}/archive":  s.act(carried.SocketExecRole, s.putArchive),
+		"GET /containers/{id}/export":   s.act(carried.SocketExecRole, s.export),
+		"POST /commit":                  s.act("", s.commit),
 		"POST /containers/{id}/exec":    s.act(carried.SocketExecRole, s.createExec),
 		"POST /exec/{id}/start":         s.onExec(s.startExec),
 		"POST /exec/{id}/resize":        s.onExec(resizeExec),
@@ -132,7 +135,7 @@ func uncreated(http.ResponseWriter, *http.Request) error {
 
 func unserved(r *http.Request) error {
 	return fail(http.StatusForbidden, "%.10s %.200s is refused: Rookery's Docker API shows, starts, stops and enters "+
-		"containers, and creates or removes nothing. Use `rookery compose`, `rookery image` or `rookery volumes`",
+		"containers, and creates or removes none. Use `rookery compose`, `rookery image` or `rookery volumes`",
 		r.Method, r.URL.EscapedPath())
 }
 
@@ -227,7 +230,7 @@ func (s *server) act(grant string, f containerHandler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		s.last.Store(nil)
 		defer s.last.Store(nil)
-		c, err := s.find(r.Context(), r.PathValue("id"))
+		c, err := s.find(r.Context(), cmp.Or(r.PathValue("id"), r.URL.Query().Get("container")))
 		if err != nil {
 			return err
 		}
@@ -235,8 +238,7 @@ func (s *server) act(grant string, f containerHandler) handler {
 		case codeOf(err) != http.StatusForbidden || s.cluster.sidecar == nil:
 			return err
 		case grant == "":
-			return fmt.Errorf("this is refused for %s: no grant of docker.sock allows kill, pause or unpause. "+
-				"Use `rookery compose` (%w)", c.name, err)
+			return fmt.Errorf("this is refused for %s: no grant of docker.sock allows it. Use `rookery compose` (%w)", c.name, err)
 		}
 		return fmt.Errorf("this is refused for %s. An administrator can allow it: `%s` (%w)",
 			c.name, carried.SocketGrant(grant, c.pod.Namespace, c.view.own, c.view.account()), err)

@@ -168,6 +168,8 @@ func TestRequestsWithRights(t *testing.T) {
 		`POST /containers/www/exec {"Cmd": ["id"], "Privileged": true}`: "400 .*privileged",
 		`POST /containers/www/exec {"Cmd": ["id"], "WorkingDir": "a"}`:  "400 .*absolute",
 		"GET /containers/www/archive":                                   "400 .*path",
+		"POST /commit":                                                  "400 .*name a container",
+		"POST /commit?container=www":                                    "403 .*no grant",
 		"GET /exec/1/json":                                              "404",
 	} {
 		if got := ask(h, request); !regexp.MustCompile("^" + want).MatchString(got) {

@@ -44,7 +44,9 @@ type instance struct {
 // find takes a name, first of the own project, or the start of an ID. Programs find themselves by their host name,
 // which in Docker is such a start.
 func (v *view) find(name string) (*instance, error) {
-	name = strings.TrimPrefix(name, "/")
+	if name = strings.TrimPrefix(name, "/"); name == "" {
+		return nil, fail(http.StatusBadRequest, "name a container")
+	}
 	for _, matches := range []func(*instance) bool{
 		func(c *instance) bool { return c.ID == name },
 		func(c *instance) bool { return c.name == name && c.pod.Namespace == v.own },

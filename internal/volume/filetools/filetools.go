@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/volume/archive"
@@ -43,6 +44,8 @@ func Run(ctx context.Context, command []string, in io.Reader, out io.Writer) err
 		return err
 	case is("tar", "-cf", "-", "-C", "", "--", ""):
 		return pack(ctx, out, command[4], command[6])
+	case is("tar", "-cf", "-", "--one-file-system", "/"):
+		return packRoot(ctx, out)
 	case is("tar", "-xpf", "-", "-C", ""):
 		return unpack(ctx, in, command[4])
 	case is("tar", "-xpf", "-", "-C", "", "--keep-directory-symlink"):
@@ -72,6 +75,18 @@ func stat(out io.Writer, file string) error {
 		described["linkTarget"] = target
 	}
 	return json.NewEncoder(out).Encode(described)
+}
+
+func packRoot(ctx context.Context, out io.Writer) error {
+	mounts, err := mountinfo.GetMounts(nil)
+	if err != nil {
+		return fmt.Errorf("list the mounts: %w", err)
+	}
+	var points []string
+	for _, m := range mounts {
+		points = append(points, m.Mountpoint)
+	}
+	return archive.PackRoot(ctx, out, points)
 }
 
 func pack(ctx context.Context, out io.Writer, dir, name string) error {

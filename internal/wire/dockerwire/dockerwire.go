@@ -1,5 +1,5 @@
-// Package dockerwire says where a peer serves Docker's API, and has the two subresources of pods that this needs beside
-// those of package orderwire. internal/compose/dockerapi is the API, and apiserver/internal/inspection serves the two.
+// Package dockerwire says where a peer serves Docker's API, and has the subresources of pods that this needs beside
+// those of package orderwire. internal/compose/dockerapi is the API, and apiserver/internal/inspection serves them.
 package dockerwire
 
 import (
@@ -27,6 +27,12 @@ func TopPath(namespace, pod string) string {
 type Top struct {
 	Titles    []string
 	Processes [][]string
+}
+
+// CommitPath is posted to, with the query `container`, and those of Docker's commit: repo, tag, author, comment, changes
+// and pause. It answers with {"Id": …}. It is for administrators, since all namespaces share a peer's images.
+func CommitPath(namespace, pod string) string {
+	return path.Join("/api/v1/namespaces", namespace, "pods", pod, "commit")
 }
 
 // LogPath answers as pods/log does, and takes the same query and the same right. If the answer has the
