@@ -56,7 +56,7 @@ func (s *Server) UserConfig(u user.Info) *clientrest.Config {
 func (s *Server) DialAs(u user.Info) net.Conn {
 	near, far := net.Pipe()
 	ctx, cancel := context.WithCancel(context.WithValue(s.life, identityKey{}, onBehalf{u}))
-	context.AfterFunc(ctx, func() { far.Close() })
+	stop := context.AfterFunc(s.life, func() { far.Close() })
 	server := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			r.RemoteAddr = "127.0.0.1:0"
@@ -65,7 +65,7 @@ func (s *Server) DialAs(u user.Info) net.Conn {
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	_ = server.Serve(&oneConn{far}) // it returns when it asks for a second connection, and serves the first meanwhile
-	return cancellingConn{near, cancel}
+	return cancellingConn{near, func() { stop(); cancel() }}
 }
 
 // oneConn is a listener that accepts one connection.
