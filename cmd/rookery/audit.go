@@ -29,7 +29,7 @@ rules:
 - level: Metadata
   resources:
   - group: ""
-    resources: [secrets, pods/exec, pods/attach, pods/portforward, pods/log, pods/proxy, services/proxy, nodes/proxy, nodes/log]
+    resources: [secrets, pods/exec, pods/attach, pods/portforward, pods/log, pods/top, pods/proxy, services/proxy, nodes/proxy, nodes/log]
 - {level: Metadata, nonResourceURLs: ["/rookery/*", "/agent/*", "/exec*", "/attach*", "/portForward*", "/containerLogs*"]}
 - {level: None, verbs: [get, head, options, list, watch]}
 - {level: None, nonResourceURLs: ["/session/oidc"]} # only the beginning of a sign-in

@@ -91,7 +91,7 @@ func TestCommandLines(t *testing.T) {
 		{"compose up --pull sometimes", 1, "choose from policy, always"},
 		{"compose up --menu", 1, "rookery: --menu is a flag of Docker Compose that Rookery lacks"},
 		{"compose up -d --watch", 1, "--watch and --detach are incompatible"},
-		{"compose top web", 1, "`top` is a verb of Docker Compose that Rookery lacks"},
+		{"compose bridge web", 1, "`bridge` is a verb of Docker Compose that Rookery lacks"},
 		{"compose down -t soon", 1, "whole number of seconds"},
 		{"compose logs --since yesterday", 1, "--since"},
 		{"compose cp a b", 1, "SERVICE:PATH"},
