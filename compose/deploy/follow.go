@@ -70,10 +70,10 @@ func (f *follower) step(ctx context.Context, s *snapshot) (done bool) {
 			f.open(ctx, c)
 		}
 		f.tellHooks(c)
-		// The end of one that an update replaces is no news.
+		// The end of one that an update replaces is no news, nor one from before `logs` began.
 		if ended := c.State == Exited || c.State == Restarting; ended && !f.told[c.run] && c.pod.DeletionTimestamp == nil {
 			f.told[c.run] = true
-			if f.drain(c.run); f.options.Exit != nil {
+			if f.drain(c.run); f.options.Exit != nil && (f.begun || f.old != nil) {
 				f.options.Exit(c)
 			}
 		}

@@ -55,7 +55,7 @@ services:
 	p.must("kill", "-s", "HUP", "app")
 	contains(t, p.must("logs", "app"), "app-1  | ready")
 	contains(t, shell(`$c up --exit-code-from check --attach-dependencies check; echo code $?`),
-		"| checked", "check-1 exited with code 7", "Aborting", "verbs-app-1 Stopped", "code 7")
+		"| checked", "check-1 exited with code 7", "Aborting", "verbs-check-1 Stopped", "code 7")
 	contains(t, p.must("-p", "verbs", "ps", "-a"), "Exited")
 
 	p.write("src/old", "")
