@@ -36,13 +36,11 @@ func (s *Server) handleSite(mux *http.ServeMux) {
 			s.reply(w, image, err)
 		}
 	})
-	remover, removes := s.Site.(imageRemover)
-	if !removes {
-		return
-	}
 	mux.HandleFunc("POST "+facts.RemovePath, func(w http.ResponseWriter, r *http.Request) {
 		var removal facts.Removal
-		if s.decodeQuestion(w, r, &removal) {
+		if remover, removes := s.Site.(imageRemover); !removes {
+			http.NotFound(w, r)
+		} else if s.decodeQuestion(w, r, &removal) {
 			removed, err := remover.Remove(r.Context(), r.URL.Query().Get("peer"), removal)
 			s.reply(w, removed, err)
 		}
