@@ -10,10 +10,9 @@ import (
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
-// startDocker starts the host's own dockerd with its files in $0, and gives it and the peers the image of the root in $1.
+// startDocker starts the host's own dockerd with its files in $0.
 const startDocker = `mkdir -p /etc/docker; echo "{\"data-root\": \"$0/docker\"}" >/etc/docker/daemon.json
-systemctl start docker
-docker import --change 'ENV PATH=/usr/sbin:/usr/bin' "$1" localhost/month:1`
+systemctl start docker`
 
 // TestMonth runs testdata/month/habits.sh under Docker and under Rookery. The hosts boot a system, so each has its own /srv.
 func TestMonth(t *testing.T) {
@@ -21,7 +20,8 @@ func TestMonth(t *testing.T) {
 	if cluster.System != "docker" {
 		t.Skip("make month runs this, on hosts that have Docker")
 	}
-	cluster.Must(t, "h1", "sh", "-ec", startDocker, cluster.HostDir("h1"), filepath.Join(cluster.Bin, "month.tar"))
+	const importRoot = `; docker import --change 'ENV PATH=/usr/sbin:/usr/bin' "$1" localhost/month:1`
+	cluster.Must(t, "h1", "sh", "-ec", startDocker+importRoot, cluster.HostDir("h1"), filepath.Join(cluster.Bin, "month.tar"))
 	cluster.Must(t, "h1", "sh", "-c", "docker save localhost/month:1 | rookery image load -")
 	t.Run("docker", func(t *testing.T) { month(t, "docker compose").practise(func(routine) {}) })
 	t.Run("here", func(t *testing.T) { month(t, "rookery compose").practise(keepOn("h1")) })

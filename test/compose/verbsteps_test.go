@@ -1,0 +1,79 @@
+package compose
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// walkProgram counts its runs in the writable layer and in /data, and logs both counts. So the files of a stopped
+// container can be compared too. $0 is a word of the command. With $1, it exits with that code.
+const walkProgram = `trap 'exit 0' TERM; trap 'exit 7' USR1; trap 'echo HUP' HUP; [ -z "$STUBBORN" ] || trap '' TERM
+mkdir -p /data; echo >>/runs; echo >>/data/runs; [ -n "$1" ] || httpd -h /data
+echo "$0$EDIT:$(wc -l </runs)/$(wc -l </data/runs)"; [ -z "$1" ] || exit $1
+while :; do sleep 600 & wait; done`
+
+// walkServices have their keys, and the exit code of those that end by themselves.
+var walkServices = map[string]struct{ keys, exit string }{
+	"db":      {keys: "restart: unless-stopped, volumes: ['data:/data']"},
+	"migrate": {keys: "depends_on: [db]", exit: "0"},
+	"api": {keys: "restart: always, depends_on: {db: {condition: service_started, restart: true}, " +
+		"migrate: {condition: service_completed_successfully}}"},
+	"web":   {keys: "depends_on: [api], scale: 2, volumes: [/data]"},
+	"fails": {keys: "restart: 'on-failure:1'", exit: "3"},
+	"extra": {keys: "stop_grace_period: 1s, env_file: stubborn.env"},
+}
+
+// edits counts the steps "edit WHAT SERVICE" by their last two words.
+type edits map[string]int
+
+// has reports whether the file has a service. Each "edit services" removes it, or adds it again.
+func (e edits) has(service string) bool { return e["services "+service]%2 == 0 }
+
+func (e edits) file() string {
+	file := "volumes: {data: {}}\nservices:\n"
+	for _, name := range slices.Sorted(maps.Keys(walkServices)) {
+		if s := walkServices[name]; e.has(name) {
+			file += fmt.Sprintf("  %s: {image: 'localhost/busybox:1', %s, environment: {EDIT: e%d}, command: [sh, -c, %q, c%d, %q]}\n",
+				name, s.keys, e["environment "+name], strings.ReplaceAll(walkProgram, "$", "$$"), e["command "+name], s.exit)
+		}
+	}
+	return file
+}
+
+// walkScripts are the arguments that a step's last word stands for.
+var walkScripts = map[string]string{
+	"WRITE": "echo >>/runs; echo >>/data/runs; wc -l </runs; wc -l </data/runs; exit 5",
+	"FETCH": "timeout 3 wget -qO- http://db/runs | wc -l",
+	"CRASH": "(sleep 0.5; kill -USR1 1) >/dev/null 2>&1 &", // later, so that it does not take the exec with it
+}
+
+// randomStep returns the arguments of a command, or an edit. Steps that start containers are the most frequent.
+func randomStep(random *rand.Rand) string {
+	pick := func(all ...string) string { return all[random.IntN(len(all))] }
+	service := pick(slices.Sorted(maps.Keys(walkServices))...)
+	server, some, replicas := pick("db", "api", "web", "extra"), pick("", service, service), pick("1", "2", "3")
+	recreate := pick("", "--force-recreate", "--no-recreate")
+	return strings.Join(strings.Fields(pick(
+		"up -d", "up -d "+pick("", "--remove-orphans"), "up -d "+recreate+" "+some, "up -d --no-deps "+recreate+" "+service,
+		"up -d --scale web="+replicas, "scale "+pick("", "--no-deps")+" web="+replicas, "create "+recreate+" "+some,
+		"start "+some, "start "+some, "stop "+some, "stop -t 2 "+some, "restart "+pick("", "-t 2", "--no-deps")+" "+some,
+		"kill "+some, "kill -s "+pick("HUP", "USR1", "TERM")+" "+server, "pause "+some, "unpause "+some,
+		"rm -f "+pick("", "-s", "-v", "-s -v")+" "+some, "down "+pick("", "-v", "--remove-orphans", service),
+		"exec -T "+server+" "+pick("WRITE", "FETCH", "CRASH"), "exec -T --index "+replicas+" web "+pick("WRITE", "CRASH"),
+		"run --rm -T "+pick("", "--no-deps")+" "+server+" WRITE",
+		"edit environment "+service, "edit command "+service, "edit services extra",
+	)), " ")
+}
+
+// exception is a kind of step that seeded walks leave out, because Rookery differs there on purpose.
+type exception struct {
+	why string
+	// applies is given the step, and what Docker has shown before it.
+	applies func(step string, before view) bool
+}
+
+// exceptions are all that the comparison leaves out.
+var exceptions = []exception{}
