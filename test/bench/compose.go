@@ -21,9 +21,12 @@ const composeRounds = 5
 // hardest: a longer one hides what a start costs.
 func checkIntervals() []string { return []string{"1s", "5s"} }
 
-// measureCompose times the project of test/notes from `up -d` with empty volumes to its first answer: by Docker Compose
-// on one machine, and by Rookery on three with the same Podman. Then the machine of its database loses power, three times.
-func measureCompose(ctx context.Context, b *bench) ([]figure, error) {
+// composeVerbs are timed in this order, on a project that is up.
+func composeVerbs() []string { return []string{"restart", "stop", "start", "kill", "up-edited"} }
+
+// measureCompose times the project of test/notes by Docker Compose on one machine, and by Rookery on three with the
+// same Podman. Then the machine of its database loses power, three times.
+func measureCompose(ctx context.Context, b *bench) (all []figure, err error) {
 	dir, err := os.MkdirTemp("", "rookery-compose-")
 	if err != nil {
 		return nil, err
@@ -35,45 +38,68 @@ func measureCompose(ctx context.Context, b *bench) ([]figure, error) {
 		return nil, err
 	}
 	flags := []string{"-p", "notes", "-f", file}
-	options := lab.Options{Peers: 1, Blank: true, System: lab.DockerComposeSystem, StockSeccomp: true}
-	var theirs, ours map[string][]float64
-	var losses []float64
-	err = b.inLab(ctx, options, func(l *lab.Lab) error {
+	one := lab.Options{Dir: "one", Peers: 1, Blank: true, System: lab.DockerComposeSystem, StockSeccomp: true}
+	three := lab.Options{Peers: 3, System: one.System, StockSeccomp: true, Flags: []string{"--rebalance-after", "off"}}
+	err = b.inLab(ctx, one, func(l *lab.Lab) error {
 		command, err := l.DockerCompose(ctx, "h1", archives...)
-		if err == nil {
-			theirs, err = composeProject{b, l, append(command, flags...)}.timeStarts(ctx)
+		if err != nil {
+			return err
 		}
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("with Docker Compose: %w", err)
-	}
-	options.Peers, options.Blank, options.Flags = 3, false, []string{"--rebalance-after", "off"}
-	err = b.inLab(ctx, options, func(l *lab.Lab) (err error) {
-		for _, archive := range archives {
-			if _, err := l.Run(ctx, "h1", "rookery", "image", "load", archive); err != nil {
+		theirs := composeProject{b, l, append(command, flags...), map[string][]float64{}}
+		return b.inLab(ctx, three, func(l *lab.Lab) (err error) {
+			for _, archive := range archives {
+				if _, err := l.Run(ctx, "h1", "rookery", "image", "load", archive); err != nil {
+					return err
+				}
+			}
+			ours := composeProject{b, l, append([]string{"rookery", "compose"}, flags...), map[string][]float64{}}
+			if all, err = compareCompose(ctx, theirs, ours); err != nil {
 				return err
 			}
-		}
-		project := composeProject{b, l, append([]string{"rookery", "compose"}, flags...)}
-		if ours, err = project.timeStarts(ctx); err == nil {
-			losses, err = project.timePowerLosses(ctx)
-		}
-		return err
+			losses, err := ours.timePowerLosses(ctx)
+			if err != nil {
+				return err
+			}
+			b.say(fmt.Sprint("seconds after power losses ", losses))
+			all = append(all, figure{name: "compose/power-loss", value: slices.Max(losses), unit: "s", yardstick: "-", budget: 20})
+			return nil
+		})
 	})
-	if err != nil {
-		return nil, err
-	}
-	b.say(fmt.Sprint("seconds of Docker Compose ", theirs, ", of Rookery ", ours, ", after power losses ", losses))
-	var all []figure
+	return all, err
+}
+
+// compareCompose has the two take turns at each measurement, so that the machine's noise hits both.
+func compareCompose(ctx context.Context, theirs, ours composeProject) (all []figure, err error) {
+	var names []string
 	for _, interval := range checkIntervals() {
-		ours, theirs := median(ours[interval]), median(theirs[interval])
+		names = append(names, "up/check-"+interval)
+	}
+	for range composeRounds {
+		var steps []func(composeProject) error
+		for i, interval := range checkIntervals() {
+			steps = append(steps, func(p composeProject) error { return p.timeStart(ctx, names[i], interval) })
+			if i == 0 {
+				for _, verb := range composeVerbs() {
+					steps = append(steps, func(p composeProject) error { return p.timeVerb(ctx, verb) })
+				}
+			}
+			steps = append(steps, func(p composeProject) error { return p.run(ctx, "down", "-v") })
+		}
+		for _, step := range steps {
+			if err := errors.Join(step(theirs), step(ours)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	ours.say(fmt.Sprint("seconds of Docker Compose ", theirs.seconds, ", of Rookery ", ours.seconds))
+	for _, name := range append(names, composeVerbs()...) {
+		ours, theirs := median(ours.seconds[name]), median(theirs.seconds[name])
 		all = append(all, figure{
-			name: "compose/up/check-" + interval, value: ours / theirs, unit: "x", budget: 1.2,
+			name: "compose/" + name, value: ours / theirs, unit: "x", budget: 1.2,
 			yardstick: fmt.Sprintf("%.2f s, Docker Compose %.2f s", ours, theirs),
 		})
 	}
-	return append(all, figure{name: "compose/power-loss", value: slices.Max(losses), unit: "s", yardstick: "-", budget: 20}), nil
+	return all, nil
 }
 
 // composeProject is the project in a lab, with the command that runs it on h1.
@@ -81,6 +107,7 @@ type composeProject struct {
 	*bench
 	in      *lab.Lab
 	command []string
+	seconds map[string][]float64 // by the name of the figure
 }
 
 func (p composeProject) run(ctx context.Context, args ...string) error {
@@ -101,24 +128,42 @@ func (p composeProject) answer(ctx context.Context, host, want string) error {
 	}
 }
 
-// timeStarts returns the seconds of each round by the interval of the health check, and leaves the project down.
-func (p composeProject) timeStarts(ctx context.Context) (map[string][]float64, error) {
-	seconds := map[string][]float64{}
-	for _, interval := range slices.Repeat(checkIntervals(), composeRounds) {
-		up := slices.Concat([]string{"env", "CHECK_EVERY=" + interval}, p.command, []string{"up", "-d"})
-		began := time.Now()
-		if _, err := p.in.Run(ctx, "h1", up...); err != nil {
-			return nil, err
-		}
-		if err := p.answer(ctx, "h1", "0\n"); err != nil {
-			return nil, err
-		}
-		seconds[interval] = append(seconds[interval], float64(time.Since(began).Milliseconds())/1000)
-		if err := p.run(ctx, "down", "-v"); err != nil {
-			return nil, err
-		}
+func (p composeProject) record(name string, began time.Time) {
+	p.seconds[name] = append(p.seconds[name], float64(time.Since(began).Milliseconds())/1000)
+}
+
+// timeStart records the time from `up -d` with empty volumes to the first answer.
+func (p composeProject) timeStart(ctx context.Context, name, interval string) error {
+	defer p.record(name, time.Now())
+	if _, err := p.in.Run(ctx, "h1", slices.Concat([]string{"env", "CHECK_EVERY=" + interval}, p.command, []string{"up", "-d"})...); err != nil {
+		return err
 	}
-	return seconds, nil
+	return p.answer(ctx, "h1", "0\n")
+}
+
+// timeVerb records how long a command takes for the whole project. Except after stop, it leaves that answering.
+func (p composeProject) timeVerb(ctx context.Context, verb string) error {
+	args := []string{verb}
+	if verb == "up-edited" {
+		edit := filepath.Join(p.in.Dir, "edit.yaml")
+		if err := os.WriteFile(edit, []byte("services: {web: {environment: [EDITED=1]}}"), 0o644); err != nil {
+			return err
+		}
+		args = []string{"-f", edit, "up", "-d"}
+	}
+	began := time.Now()
+	err := p.run(ctx, args...)
+	p.record(verb, began)
+	if err == nil && verb == "kill" {
+		err = p.run(ctx, "start")
+	}
+	if err != nil || verb == "stop" {
+		return err
+	}
+	if err := p.answer(ctx, "h1", "0\n"); err != nil {
+		return err
+	}
+	return p.run(ctx, "up", "-d", "--no-recreate", "--wait") // the next verb finds the database healthy
 }
 
 // timePowerLosses has the machine of the database lose power and return, as often as there are peers. It returns the
