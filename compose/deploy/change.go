@@ -86,7 +86,8 @@ func differs(live, applied *object) bool {
 
 // settle decides, after the dry runs, which workloads are replaced, or get new pods although their templates are the
 // same.
-func settle(changes []*change, recreate func(*workload) bool) error {
+func (u *upgrade) settle() error {
+	changes, recreate := u.changes, u.recreates
 	for _, c := range changes {
 		// A service that leaves for a pod of its own must have ended before it starts there, on the same volumes.
 		if c.running != nil && c.newPods && slices.ContainsFunc(changes, func(other *change) bool {
@@ -114,6 +115,7 @@ func settle(changes []*change, recreate func(*workload) bool) error {
 			return other.newPods && other.planned.dependsOn(c.planned)
 		})
 		again := c.running.view.Failure != "" || c.running.stopped || awaited && c.running.finished
+		again = again && !u.options.NoStart
 		if again && !c.newPods && !recreate(c.planned) {
 			if err := inheritLineage(c.want, c.running); err != nil {
 				return err
@@ -123,5 +125,5 @@ func settle(changes []*change, recreate func(*workload) bool) error {
 			c.action, c.newPods = replace, true
 		}
 	}
-	return nil
+	return u.leaveStopped()
 }

@@ -37,7 +37,7 @@ func (e *NotStartedError) Unwrap() error { return e.error }
 func (p *Project) Preview(ctx context.Context, e Edit) ([]Difference, error) {
 	u, err := p.rehearseEdit(ctx, e, true)
 	if err == nil {
-		err = settle(u.changes, u.recreates)
+		err = u.settle()
 	}
 	if err != nil {
 		return nil, err

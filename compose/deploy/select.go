@@ -7,7 +7,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
@@ -69,8 +68,7 @@ func (u *upgrade) addChanges(objects []*object, chosen []*workload, needed func(
 			c.describe(c.planned.withHashesOf(c.running))
 		}
 		if u.options.NoStart && c.planned != nil && (c.running == nil || c.running.stopped) {
-			value, path := stopSwitch(c.planned, true)
-			if err := unstructured.SetNestedField(o.Object, value, path...); err != nil {
+			if err := c.keepStopped(); err != nil {
 				return err
 			}
 		}

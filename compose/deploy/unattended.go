@@ -121,7 +121,7 @@ func (p *Project) Converge(ctx context.Context, model *types.Project, retry bool
 	}) {
 		return errors.Join(u.write(ctx, record), u.beforeStart(ctx), u.prune(ctx)) // an interrupted run may have left these
 	}
-	if err := settle(u.changes, u.recreates); err != nil {
+	if err := u.settle(); err != nil {
 		return err
 	}
 	if err := u.carryOut(ctx); err != nil {

@@ -28,7 +28,7 @@ type UpOptions struct {
 	ForceRecreate, RecreateDeps, NoRecreate bool
 	// RenewAnonymous gives Services new anonymous volumes.
 	RenewAnonymous bool
-	// NoStart leaves the services stopped that do not run yet.
+	// NoStart leaves the services stopped that do not run yet, or that are recreated.
 	NoStart bool
 	Images  ImageOptions
 	Wait    Wait
@@ -90,7 +90,7 @@ func (p *Project) Up(ctx context.Context, model *types.Project, o UpOptions) err
 
 // commit writes what was rehearsed, behind a checkpoint.
 func (u *upgrade) commit(ctx context.Context) error {
-	if err := settle(u.changes, u.recreates); err != nil {
+	if err := u.settle(); err != nil {
 		return err
 	}
 	if err := u.refuseImpossible(ctx); err != nil {
@@ -276,7 +276,7 @@ func (u *upgrade) finish(ctx context.Context) error {
 	starter.services, starter.alone, starter.hopeless = u.services, u.options.NoDeps, u.blocked
 	group, running := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		err := starter.run(running)
+		err := cmp.Or(starter.run(running), u.awaitCreated(running))
 		u.disarm(ctx, err == nil && len(keys) > 0)
 		if err = cmp.Or(u.blocked(ctx), err); err == nil {
 			err = u.releaseFolders(ctx, u.before.objects)

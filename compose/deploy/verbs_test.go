@@ -143,6 +143,22 @@ volumes: {data: }`
 	u.wantStates("a running")
 }
 
+func TestCreateStartsNothing(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "creates")
+	u.must(u.up(shop, UpOptions{}))
+	u.must(u.up(shop, UpOptions{NoStart: true, ForceRecreate: true, Services: []string{"web"}}))
+	created, s := u.look().containers([]string{"web"})[0], u.look()
+	if created.pod != nil || !s.running("migrate").finished || !s.running("db").isActive() {
+		t.Errorf("after create, the containers are %+v", s.containers(nil))
+	}
+	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Start(ctx, Scope{}, Wait{}) }))
+	u.wantStates(shopIsUp)
+	if id := u.look().containers([]string{"web"})[0].ID; id != created.ID {
+		t.Errorf("web was created as %.12s, and runs as %.12s", created.ID, id)
+	}
+}
+
 func TestUpStartsWhatHasEndedOrWasOnlyCreated(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, "ended")
