@@ -91,7 +91,7 @@ func (p *Project) beforeStarting(ctx context.Context, s *snapshot, all []*worklo
 // wait for its dependencies.
 func (p *Project) start(ctx context.Context, s *snapshot, w *workload, services []string, inOrder bool) error {
 	switch {
-	case w.kind == kindJob && (w.finished || w.stopped && len(w.pods) > 0):
+	case w.kind == kindJob && (w.finished || len(w.pods) > 0 && (w.stopped || !w.isActive())): // its status may lag
 		return p.runAgain(ctx, s.objects[w.key()], w)
 	case w.stopped:
 		p.announce([]*workload{w}, "Starting")
