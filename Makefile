@@ -39,7 +39,7 @@ RELEASE     = $(if $(RUN),,$(if $(filter %/release,$(LABS)),$(shell git cat-file
 long        = $(if $(SHORT),,$(if $(filter %/$1,$(LABS)),$2))
 HELMS       = $(call long,e2e,bin/helm3)
 DEBIAN      = $(call long,packages,bin/debian)
-DOCKER      = $(call long,compose,bin/docker-compose bin/docker-clients bin/systems/debian13)
+DOCKER      = $(call long,compose,bin/docker-compose bin/docker-clients bin/systems/debian13 bin/systems/docker)
 GATEWAY     = $(call long,gateway,bin/gateway-conformance bin/gateway-echo.tar)
 DEVICES     = $(call long,devices,bin/device-plugins.tar bin/dra-driver.tar bin/pod-signer.tar)
 OPERATORS   = $(call long,operators,$(patsubst %,bin/operators/%.tar,controller webhook cainjector source-controller kustomize-controller cnpg))
@@ -288,7 +288,7 @@ bin/systems/debian13 bin/systems/podman6: bin/systems/%:
 	test/systems/root.sh $* $@
 	echo 'module systems' >$(@D)/go.mod # so that ./... does not walk through them
 
-# The hosts of `make month`, with the clients that its script uses, and the files of its image.
+# The hosts of `make month` and of TestSeededWalks, with the clients that its script uses, and the files of its image.
 bin/systems/docker:
 	test/systems/root.sh debian13 $@ docker.io docker-cli docker-compose git jq mosquitto-clients
 	echo 'module systems' >$(@D)/go.mod

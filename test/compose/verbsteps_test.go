@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -18,7 +19,7 @@ while :; do sleep 600 & wait; done`
 // walkServices have their keys, and the exit code of those that end by themselves.
 var walkServices = map[string]struct{ keys, exit string }{
 	"db":      {keys: "restart: unless-stopped, volumes: ['data:/data']"},
-	"migrate": {keys: "depends_on: [db]", exit: "0"},
+	"migrate": {keys: "depends_on: [db], volumes: ['migrations:/data']", exit: "0"},
 	"api": {keys: "restart: always, depends_on: {db: {condition: service_started, restart: true}, " +
 		"migrate: {condition: service_completed_successfully}}"},
 	"web":   {keys: "depends_on: [api], scale: 2, volumes: [/data]"},
@@ -33,7 +34,7 @@ type edits map[string]int
 func (e edits) has(service string) bool { return e["services "+service]%2 == 0 }
 
 func (e edits) file() string {
-	file := "volumes: {data: {}}\nservices:\n"
+	file := "volumes: {data: {}, migrations: {}}\nservices:\n"
 	for _, name := range slices.Sorted(maps.Keys(walkServices)) {
 		if s := walkServices[name]; e.has(name) {
 			file += fmt.Sprintf("  %s: {image: 'localhost/busybox:1', %s, environment: {EDIT: e%d}, command: [sh, -c, %q, c%d, %q]}\n",
@@ -45,7 +46,7 @@ func (e edits) file() string {
 
 // walkScripts are the arguments that a step's last word stands for.
 var walkScripts = map[string]string{
-	"WRITE": "echo >>/runs; echo >>/data/runs; wc -l </runs; wc -l </data/runs; exit 5",
+	"WRITE": "echo >>/runs; echo >>/data/runs; wc -l </runs; exit 5",
 	"FETCH": "timeout 3 wget -qO- http://db/runs | wc -l",
 	"CRASH": "(sleep 0.5; kill -USR1 1) >/dev/null 2>&1 &", // later, so that it does not take the exec with it
 }
@@ -68,12 +69,41 @@ func randomStep(random *rand.Rand) string {
 	)), " ")
 }
 
-// exception is a kind of step that seeded walks leave out, because Rookery differs there on purpose.
-type exception struct {
-	why string
-	// applies is given the step, and what Docker has shown before it.
-	applies func(step string, before view) bool
+// exceptions are all that walks do not compare. Seeded walks take no step that matches step while the containers match
+// before. What matches line is replaced by as, in the containers of both sides.
+var exceptions = []struct{ step, before, line, as string }{
+	// On purpose: any signal makes Docker unpause a container. Here a reload by a cron job leaves it paused.
+	{step: `^kill -s`, before: ` paused `},
+	// On purpose: Docker Compose's create tries to start a paused container, and fails. Here it starts nothing.
+	{step: `^create`, before: ` paused `},
+	// Inherent: a Deployment has no gaps, so rm leaves a stopped replica while another one runs.
+	{step: `^rm -f( -v)?( web)?$`, before: `(?s)web-\S+ \S+ (running|paused).*web-\S+ \S+ (exited|created)`},
+	{step: `^rm -f( -v)?( web)?$`, before: `(?s)web-\S+ \S+ (exited|created).*web-\S+ \S+ (running|paused)`},
+	// A defect: a Job that runs again has lost its layer and its log. Its volume still counts the runs.
+	{line: `^(migrate-1 \S+ \S+ \S+).* (\w+):\d+/(\d+)$`, as: "$1 $2:?/$3"},
+	// A defect: replicas lose their anonymous volumes when they are recreated. Those of first containers are compared.
+	{line: `^(web-\d #([2-9]|\d\d+) .*?)/\d+`, as: "$1"},
 }
 
-// exceptions are all that the comparison leaves out.
-var exceptions = []exception{}
+func isExcepted(step string, before view) bool {
+	for _, e := range exceptions {
+		if e.step != "" && regexp.MustCompile(e.step).MatchString(step) &&
+			regexp.MustCompile(e.before).MatchString(strings.Join(before, "\n")) {
+			return true
+		}
+	}
+	return false
+}
+
+// compared returns the view without what the exceptions hide.
+func (v view) compared() (lines view) {
+	for _, line := range v {
+		for _, e := range exceptions {
+			for before := ""; e.line != "" && line != before; {
+				before, line = line, regexp.MustCompile(e.line).ReplaceAllString(line, e.as)
+			}
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}

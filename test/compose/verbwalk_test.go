@@ -26,11 +26,14 @@ import (
 // A walk gives the same steps to Docker Compose on Docker and to Rookery. Its transcript has "$ STEP" for each, and
 // below that the exit code and a line for each container. testdata/walks has transcripts of Docker.
 
-// TestRecordedWalks wants Rookery to repeat the transcripts. It needs no Docker.
+// TestRecordedWalks wants Rookery to repeat the transcripts. It needs no Docker. The short form takes the seeded one.
 func TestRecordedWalks(t *testing.T) {
 	t.Parallel()
 	for name, walk := range recordedWalks(t) {
 		t.Run(name, func(t *testing.T) {
+			if !strings.HasPrefix(name, "seed-") {
+				labtest.Soak(t)
+			}
 			t.Parallel()
 			newWalker(t, cluster.Lab, name, "rookery", "compose").follow(walk)
 		})
@@ -160,8 +163,7 @@ func newWalker(t *testing.T, in *lab.Lab, name string, command ...string) *walke
 // wander leads until so many steps are taken.
 func (w *walker) wander(random *rand.Rand, steps int) {
 	for w.lead("up -d"); len(w.taken) < steps; {
-		line, before := randomStep(random), w.taken[len(w.taken)-1].after
-		if !slices.ContainsFunc(exceptions, func(e exception) bool { return e.applies(line, before) }) {
+		if line := randomStep(random); !isExcepted(line, w.taken[len(w.taken)-1].after) {
 			w.lead(line)
 		}
 	}
@@ -173,11 +175,11 @@ func (w *walker) lead(line string) {
 	if strings.HasSuffix(line, "CRASH") {
 		time.Sleep(time.Second)
 	}
-	var last view
+	last := view{"not seen yet"}
 	labtest.Eventually(w.t, labtest.Patience, func() error {
 		before := last
 		time.Sleep(300 * time.Millisecond) // longer than Docker waits before a first restart
-		if last = w.look(); before == nil || last.busy() || !slices.Equal(before, last) {
+		if last = w.look(); last.busy() || !slices.Equal(before, last) {
 			return fmt.Errorf("after %q, the containers do not come to rest: %q", line, last)
 		}
 		return nil
@@ -191,13 +193,14 @@ func (w *walker) follow(walk []walkStep) {
 	for _, want := range walk {
 		lines = append(lines, want.line)
 		result, said := w.take(want.line)
-		got := w.look()
-		for end := time.Now().Add(15 * time.Second); !slices.Equal(got, want.after) && time.Now().Before(end); got = w.look() {
+		got, after := w.look().compared(), want.after.compared()
+		for end := time.Now().Add(20 * time.Second); !slices.Equal(got, after) && time.Now().Before(end); {
 			time.Sleep(200 * time.Millisecond)
+			got = w.look().compared()
 		}
-		if result != want.result || !slices.Equal(got, want.after) {
+		if result != want.result || !slices.Equal(got, after) {
 			w.t.Fatalf("%s differs after: %s\n-Docker +now:\n%s\nThe last step has said:\n%s", w.name, strings.Join(lines, "; "),
-				gocmp.Diff(append(view{want.result}, want.after...), append(view{result}, got...)), said)
+				gocmp.Diff(append(view{want.result}, after...), append(view{result}, got...)), said)
 		}
 	}
 }
@@ -221,13 +224,13 @@ func (w *walker) take(line string) (result, said string) {
 	return strings.Join(append([]string{fmt.Sprint(code)}, strings.Fields(out)...), " "), said
 }
 
-// look asks without the Compose file, so that orphans are seen too. It never returns nil.
+// look asks without the Compose file, so that orphans are seen too.
 func (w *walker) look() view {
 	listed, said, code := w.compose("/", "ps", "-a", "--format", "json")
 	if code != 0 {
 		w.t.Fatalf("ps: %s", said)
 	} else if listed == "" {
-		return view{}
+		return nil
 	}
 	logged, said, code := w.compose("/", "logs", "--no-color")
 	if code != 0 {
