@@ -30,7 +30,7 @@ func runReplicaSet(ctx context.Context, e *env) error {
 	if _, err := pods.AddEventHandler(s.handler()); err != nil {
 		return fmt.Errorf("watch pods: %w", err)
 	}
-	numbered, err := withNumbers(e, withGates(e, e.client))
+	numbered, err := withNumbers(e, podHooks{delete: s.delete}.around(withGates(e, e.client)))
 	if err != nil {
 		return err
 	}

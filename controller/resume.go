@@ -23,8 +23,7 @@ const successionTime = time.Minute
 
 // succession tells the new pods of ReplicaSets which of them take over from a pod that was evicted or lost its machine:
 // see [podoptions.ResumesAnnotation]. A pod that a user deletes while it runs has no successor, and so starts anew.
-// It may be used
-// concurrently.
+// Nor has one that is scaled away. It may be used concurrently.
 type succession struct {
 	pods    cache.Indexer
 	members Members
@@ -60,16 +59,20 @@ func (s *succession) note(obj any) {
 	if !disrupted(pod) && !podoptions.Stopped(pod) && s.members.Snapshot()[pod.Spec.NodeName].Liveness == Alive {
 		return
 	}
+	p := &predecessor{owner: owner.UID, at: at, exited: podoptions.StayEnded(pod, at), number: pod.Annotations[replica.NumberAnnotation]}
+	if pod.DeletionTimestamp != nil { // a peer may have evicted it for the size of its layers
+		p.layers = cmp.Or(keptlayers.List([]*corev1.Pod{pod}), pod.Annotations[keptlayers.Annotation])
+	}
+	s.remember(pod.UID, p)
+}
+
+// remember keeps the first that is known of a pod.
+func (s *succession) remember(pod types.UID, p *predecessor) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.left, func(_ types.UID, p *predecessor) bool { return time.Since(p.at) > 2*successionTime })
-	if s.left[pod.UID] == nil {
-		s.left[pod.UID] = &predecessor{
-			owner: owner.UID, at: at, exited: podoptions.StayEnded(pod, at), number: pod.Annotations[replica.NumberAnnotation],
-		}
-		if pod.DeletionTimestamp != nil { // a peer may have evicted it for the size of its layers
-			s.left[pod.UID].layers = cmp.Or(keptlayers.List([]*corev1.Pod{pod}), pod.Annotations[keptlayers.Annotation])
-		}
+	if s.left[pod] == nil {
+		s.left[pod] = p
 	}
 }
 
@@ -129,4 +132,13 @@ func (s *succession) create(ctx context.Context, pods namespacedPods, pod *corev
 		s.mu.Unlock()
 	}
 	return created, err
+}
+
+// delete is a hook that leaves a pod which its ReplicaSet no longer wants without a successor.
+func (s *succession) delete(ctx context.Context, pods namespacedPods, name string, o metav1.DeleteOptions) error {
+	obj, _, _ := s.pods.GetByKey(pods.namespace + "/" + name) // a cache cannot fail
+	if pod, is := obj.(*corev1.Pod); is && podoptions.Stopped(pod) {
+		s.remember(pod.UID, &predecessor{at: time.Now(), succeeded: true})
+	}
+	return pods.Delete(ctx, name, o)
 }

@@ -145,3 +145,17 @@ func strike(w *Walk, s *Site, pod *v1.Pod, update func()) {
 	s.Await(time.Minute, "the peer to take pods", func() error { return s.Leader().Uncordon(host.Name) })
 	time.Sleep(time.Minute)
 }
+
+func TestAStoppedReplicaThatIsScaledAwayComesBackNew(t *testing.T) {
+	Run(t, 1, func(s *Site) {
+		p, second := s.Peers[0], unit{web, 2}
+		scale := func(n int) { s.Must(p.Apply("web", composed(Web(web, n, 1), "web"))) }
+		scale(2)
+		s.Must(p.Order("stop", second.pod(s, "start").Name))
+		second.pod(s, "stop")
+		scale(1)
+		time.Sleep(5 * time.Second)
+		scale(2)
+		second.pod(s, "start")
+	})
+}
