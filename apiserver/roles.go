@@ -11,8 +11,6 @@ import (
 	"k8s.io/client-go/util/retry"
 	"k8s.io/component-helpers/auth/rbac/reconciliation"
 	"k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy"
-
-	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 )
 
 // bootstrapRoles reconciles Kubernetes' stock roles and bindings, those of the
@@ -21,10 +19,7 @@ func (s *Server) bootstrapRoles(ctx context.Context) error {
 	rbac := s.client.RbacV1()
 	roles := func(owner reconciliation.RuleOwner, modifier reconciliation.RuleOwnerModifier) error {
 		return reconcile(ctx, owner.GetName(), func() error {
-			_, err := (&reconciliation.ReconcileRoleOptions{
-				Role: owner, Client: modifier, Confirm: true,
-				RemoveExtraPermissions: owner.GetName() == carried.SocketRestartRole, // earlier versions let it patch workloads
-			}).Run()
+			_, err := (&reconciliation.ReconcileRoleOptions{Role: owner, Client: modifier, Confirm: true}).Run()
 			return err
 		})
 	}

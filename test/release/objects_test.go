@@ -10,11 +10,15 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes"
 
+	"fmt"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // object is what of one must never change by itself.
-type object struct{ uid, content string }
+type object struct {
+	uid, content string
+	rules        []string // of a role of Rookery, to which a version may add
+}
 
 // passing are the resources whose objects come and go, or are written all the time.
 var passing = []string{"componentstatuses", "endpoints", "endpointslices", "events", "leases", "nodes", "pods"}
@@ -64,11 +68,18 @@ func inventory(t *testing.T, api kubernetes.Interface) map[string]object {
 				if item["aggregationRule"] != nil {
 					delete(item, "rules") // they follow from other roles, and a version may bring more of those
 				}
+				var rules []string
+				if given, _ := item["rules"].([]any); r.Name == "clusterroles" && strings.Contains(name, "rookery:") {
+					for _, rule := range given {
+						rules = append(rules, fmt.Sprint(rule))
+					}
+					delete(item, "rules")
+				}
 				content, err := json.Marshal(item)
 				if err != nil {
 					t.Fatal(err)
 				}
-				all[path.Join(strings.Trim(gv.Group+"/"+r.Name, "/"), namespace, name)] = object{uid, string(content)}
+				all[path.Join(strings.Trim(gv.Group+"/"+r.Name, "/"), namespace, name)] = object{uid, string(content), rules}
 			}
 		}
 	}
@@ -87,6 +98,8 @@ func whole(t *testing.T, before, now map[string]object) {
 			labtest.Lost(t, "%s is another object: its UID was %s, and is %s", name, was.uid, is.uid)
 		case is.content != was.content:
 			labtest.Lost(t, "%s has changed:\n%s\n%s", name, was.content, is.content)
+		case slices.ContainsFunc(was.rules, func(rule string) bool { return !slices.Contains(is.rules, rule) }):
+			labtest.Lost(t, "%s allows less:\n%s\n%s", name, was.rules, is.rules)
 		}
 	}
 }
