@@ -25,6 +25,7 @@ var (
 		"peer/volumes/pools.go":        "a failover, from a pool that is away",
 		"peer/departure/cluster.go":    "its machine shuts down, whatever is locked",
 		"controller/replicas.go":       "the pods that a ReplicaSet has too many",
+		"controller/resume.go":         "the same",
 		"controller/podgc.go":          "pods that have ended",
 		"node/writer.go":               "pods that have ended",
 		"node/devicewatch.go":          "a device is gone",

@@ -10,7 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ktypes "k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/kubernetes/pkg/features"
 	kubelet "k8s.io/kubernetes/pkg/kubelet/client"
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
@@ -28,7 +30,13 @@ func (a agents) GetConnectionInfo(ctx context.Context, node ktypes.NodeName) (*k
 	if err != nil {
 		return nil, apierrors.NewServiceUnavailable(fmt.Sprintf("reach the agent of node %q: %v", node, err))
 	}
+	var translates []string
+	if info, known := request.RequestInfoFrom(ctx); known && info.Subresource == "exec" {
+		// All agents speak WebSocket v5. Translated here, a command whose peer dies would seem to have succeeded.
+		translates = []string{string(features.ExtendWebSocketsToKubelet)}
+	}
 	return &kubelet.ConnectionInfo{
+		NodeFeatures:                   translates,
 		Scheme:                         at.Scheme,
 		Hostname:                       at.Hostname(),
 		Port:                           at.Port(),

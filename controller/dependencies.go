@@ -275,7 +275,7 @@ func ofContainer(d podoptions.Dependency, pod *corev1.Pod, now time.Time) (stand
 		return faulted, fmt.Sprintf("it has exited with %d", state.ExitCode)
 	case d.Condition == podoptions.WhenHealthy && state.Health == "unhealthy":
 		return faulted, "it is unhealthy"
-	case state.Status == "restarting" && state.ExitCode != 0 && status.RestartCount >= crashes:
+	case state.Status == "restarting" && state.ExitCode != 0 && podoptions.Crashes(pod, status) >= crashes:
 		return faulted, fmt.Sprintf("it keeps exiting with %d", state.ExitCode)
 	}
 	return pending, ""

@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
-	typedapps "k8s.io/client-go/kubernetes/typed/apps/v1"
 	appslisters "k8s.io/client-go/listers/apps/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
@@ -27,13 +26,13 @@ import (
 	"github.com/rundigitalplatform/rookery/workloads"
 )
 
-// numbering gives the new pods with options of ReplicaSets and DaemonSets their identity: see package replica. It may be
-// used concurrently.
+// numbering gives the new pods with options of ReplicaSets, DaemonSets and Jobs their identity: see package replica. It
+// may be used concurrently.
 type numbering struct {
 	pods        corelisters.PodLister
 	sets        appslisters.ReplicaSetLister
 	deployments appslisters.DeploymentLister
-	apps        typedapps.AppsV1Interface
+	own         kubernetes.Interface
 
 	mu sync.Mutex
 	// issued are the numbers of pods that the cache does not have yet, and since when.
@@ -48,7 +47,7 @@ type issue struct {
 // issueTime is how long a number is kept for a pod that has not been seen, as after a watch was cut.
 const issueTime = time.Minute
 
-// withNumbers returns a client for the controller of ReplicaSets or DaemonSets.
+// withNumbers returns a client for the controller of ReplicaSets, DaemonSets or Jobs.
 func withNumbers(e *env, client kubernetes.Interface) (kubernetes.Interface, error) {
 	own, err := e.adminClient() // those controllers may not read or label Deployments
 	if err != nil {
@@ -56,7 +55,7 @@ func withNumbers(e *env, client kubernetes.Interface) (kubernetes.Interface, err
 	}
 	n := &numbering{
 		pods: corelisters.NewPodLister(allPodsOf(e).GetIndexer()), sets: e.Apps().V1().ReplicaSets().Lister(),
-		deployments: e.Apps().V1().Deployments().Lister(), apps: own.AppsV1(), issued: map[issue]time.Time{},
+		deployments: e.Apps().V1().Deployments().Lister(), own: own, issued: map[issue]time.Time{},
 	}
 	if _, err := allPodsOf(e).AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(obj any) {
 		if pod, is := obj.(*corev1.Pod); is && replica.Number(pod) != 0 {
@@ -86,13 +85,15 @@ func (n *numbering) create(ctx context.Context, pods namespacedPods, pod *corev1
 	return created, err
 }
 
-// workloadOf reads the Deployment or DaemonSet of a pod. A cache might not know yet that a user has started a replica.
+// workloadOf reads the workload of a pod. A cache might not know yet that a user has started a replica.
 func (n *numbering) workloadOf(ctx context.Context, namespace string, pod *corev1.Pod) (workload metav1.Object, err error) {
 	switch kind, name := workloads.Of(pod); kind {
 	case "Deployment":
-		workload, err = n.apps.Deployments(namespace).Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
+		workload, err = n.own.AppsV1().Deployments(namespace).Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
 	case "DaemonSet":
-		workload, err = n.apps.DaemonSets(namespace).Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
+		workload, err = n.own.AppsV1().DaemonSets(namespace).Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
+	case "Job":
+		workload, err = n.own.BatchV1().Jobs(namespace).Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
 	}
 	if workload == nil || apierrors.IsNotFound(err) {
 		return &metav1.ObjectMeta{}, nil
@@ -197,7 +198,7 @@ func (n *numbering) release(ctx context.Context, deployment *appsv1.Deployment, 
 		return nil
 	}
 	patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"labels": gone}}) // strings always encode
-	_, err := n.apps.Deployments(deployment.Namespace).Patch(ctx, deployment.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+	_, err := n.own.AppsV1().Deployments(deployment.Namespace).Patch(ctx, deployment.Name, types.MergePatchType, patch, metav1.PatchOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("forget replica %d of Deployment %s: %w", number, deployment.Name, err)
 	}

@@ -104,8 +104,12 @@ func runStatefulSet(ctx context.Context, e *env) error {
 }
 
 func runJob(ctx context.Context, e *env) error {
+	numbered, err := withNumbers(e, withGates(e, e.client))
+	if err != nil {
+		return err
+	}
 	// Workloads and pod groups are for gang scheduling, which is off.
-	c, err := job.NewController(ctx, withGates(e, e.client), e.Core().V1().Pods(), e.Batch().V1().Jobs(), nil, nil)
+	c, err := job.NewController(ctx, numbered, e.Core().V1().Pods(), e.Batch().V1().Jobs(), nil, nil)
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}

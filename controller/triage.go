@@ -77,13 +77,14 @@ func (t triage) serves(pod *corev1.Pod) bool {
 }
 
 // rests tells whether a user has stopped a pod, and no other has to be where it is. A successor would not run, and
-// would lack its files.
+// would lack its files. But a replicated volume has to fail over, for its folder and its backups.
 func (t triage) rests(pod *corev1.Pod) bool {
 	follows := func(other *corev1.Pod) bool {
 		a := other.Spec.Affinity
 		return other.Namespace == pod.Namespace && a != nil && a.PodAffinity != nil &&
 			len(a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution) > 0 && !podoptions.Stopped(other) && !podutil.IsPodTerminal(other)
 	}
-	return podoptions.Stopped(pod) && !slices.ContainsFunc(t.pods, follows) &&
+	volumes, _ := t.inherited(pod)
+	return podoptions.Stopped(pod) && !slices.ContainsFunc(volumes, isReplicated) && !slices.ContainsFunc(t.pods, follows) &&
 		!slices.ContainsFunc(t.sharing(pod), func(other *corev1.Pod) bool { return !podoptions.Stopped(other) })
 }

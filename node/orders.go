@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
@@ -101,7 +103,7 @@ func (w *worker) signal(ctx context.Context, name string, signal syscall.Signal)
 	w.mu.Lock()
 	actual := plan.Newest(w.view.sandbox, name)
 	runs := actual != nil && actual.State == runtime.Running
-	if runs {
+	if runs && stopsBy(w.pod, name, signal) {
 		w.memory[name].Signalled = time.Now()
 	}
 	w.mu.Unlock()
@@ -111,6 +113,13 @@ func (w *worker) signal(ctx context.Context, name string, signal syscall.Signal)
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return controls.SignalContainer(ctx, actual.ID, signal)
+}
+
+// stopsBy tells whether a user means a container to end by a signal. As in Docker, any does if it has no stop signal.
+func stopsBy(pod *v1.Pod, container string, signal syscall.Signal) bool {
+	options, _ := podoptions.Of(pod.Annotations) // the API admits no invalid ones
+	own := strings.TrimPrefix(strings.ToUpper(options.Container(container).StopSignal), "SIG")
+	return own == "" || own == strconv.Itoa(int(signal)) || "SIG"+own == unix.SignalName(signal)
 }
 
 // deletionGrace is the time that the containers of a deleted pod have to end.
@@ -123,7 +132,12 @@ func deletionGrace(pod *v1.Pod, gone bool) time.Duration {
 		return time.Duration(*given) * time.Second
 	}
 	if seconds, err := strconv.ParseUint(pod.Annotations[podoptions.StopTimeoutAnnotation], 10, 31); err == nil {
-		return time.Duration(seconds) * time.Second
+		grace = time.Duration(seconds) * time.Second
+	}
+	for _, c := range pod.Spec.Containers { // a drain takes no time from a stop that is under way
+		if order := podoptions.OrderOf(pod, c.Name); order.Timeout != nil && podoptions.StateOf(pod, c.Name).Pending != "" {
+			grace = max(grace, time.Duration(*order.Timeout)*time.Second)
+		}
 	}
 	return grace
 }

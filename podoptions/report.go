@@ -20,6 +20,8 @@ func ReportCondition(container string) v1.PodConditionType {
 type Report struct {
 	// Order is the ID of the last order, once it is carried out.
 	Order string `json:"order,omitempty"`
+	// Restarts is the restart count up to the run that the order has found or begun. See [Crashes].
+	Restarts int `json:"restarts,omitempty"`
 	// Paused says that the container is frozen, or is not started because it would be.
 	Paused bool `json:"paused,omitempty"`
 	// PostStart is of the present run, and PreStop of the last order.
@@ -63,4 +65,9 @@ func ReportOf(pod *v1.Pod, container string) (r Report) {
 		}
 	}
 	return r
+}
+
+// Crashes is the restart count of a container since its last order, so without the starts that users have asked for.
+func Crashes(pod *v1.Pod, status v1.ContainerStatus) int {
+	return max(0, int(status.RestartCount)-ReportOf(pod, status.Name).Restarts)
 }

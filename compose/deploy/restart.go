@@ -14,7 +14,7 @@ import (
 
 // Restart restarts containers in place, and starts those that were stopped. Unless alone is set, it does so too with the
 // services that depend on them with `restart: true`, once that dependency's condition is met again.
-func (p *Project) Restart(ctx context.Context, scope Scope, alone bool, grace *int64) error {
+func (p *Project) Restart(ctx context.Context, scope Scope, alone bool, grace *int64) (err error) {
 	s, chosen, err := p.existing(ctx, scope)
 	if err != nil {
 		return err
@@ -24,7 +24,7 @@ func (p *Project) Restart(ctx context.Context, scope Scope, alone bool, grace *i
 			chosen = append(chosen, u)
 		}
 	}
-	r := &restarter{orders: p.orders(podoptions.VerbRestart, orderwire.Request{Timeout: grace}), left: p.withCompanions(s, chosen)}
+	r := &restarter{orders: p.orders(podoptions.VerbRestart, orderwire.Request{Timeout: grace}), scope: scope, left: p.withCompanions(s, chosen)}
 	if r.all = r.left; len(r.all) == 0 {
 		return nil
 	}
@@ -35,6 +35,11 @@ func (p *Project) Restart(ctx context.Context, scope Scope, alone bool, grace *i
 	for _, u := range r.all {
 		companions = append(companions, filter(s.companions(u), func(c unit) bool { return slices.ContainsFunc(r.all, c.is) })...)
 	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, r.resume(ctx, s, companions))
+		}
+	}()
 	if r.hooks, err = p.stop(ctx, companions, podoptions.VerbStop, grace); err != nil {
 		return err
 	}
@@ -51,12 +56,24 @@ func (u unit) restartsWith(other unit) bool { return u.DependsOn[other.Service].
 // restarter restarts units, each when those are back that it restarts with.
 type restarter struct {
 	*orders
+	scope     Scope
 	all, left []unit
 	homes     compose.Homes
 	// anew are the workloads that get new pods instead: Jobs, and those that had none.
 	anew []key
 	// hooks are the failures of pre_stop and post_start.
 	hooks error
+}
+
+// resume starts the companions again that a failed or interrupted restart has stopped. s is from before that.
+func (r *restarter) resume(ctx context.Context, s *snapshot, companions []unit) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), errorPatience)
+	defer cancel()
+	var ran []Container
+	for _, u := range companions {
+		ran = append(ran, filter(s.containersOf(u), func(c Container) bool { return c.State == Running && !r.has(c) })...)
+	}
+	return r.Project.orders(podoptions.VerbStart, orderwire.Request{}).give(ctx, ran, "Starting")
 }
 
 func (r *restarter) step(ctx context.Context, s *snapshot) (done bool, _ error) {
@@ -71,7 +88,9 @@ func (r *restarter) step(ctx context.Context, s *snapshot) (done bool, _ error) 
 		case !free:
 			continue
 		case w.kind == kindJob || w.stopped || slices.Contains(r.anew, u.key):
-			done, err = true, r.startAnew(ctx, s, w)
+			if done, err = true, r.startAnew(ctx, s, w); err != nil && r.goesOnWithout(w, r.scope, err) {
+				r.anew, err = slices.DeleteFunc(r.anew, func(k key) bool { return k == u.key }), nil
+			}
 		default:
 			done, err = r.restart(ctx, filter(w.currentContainers(), func(c Container) bool { return c.Service == u.Service }))
 		}

@@ -78,7 +78,7 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 		}
 	}
 	t := p.starter(u.before, []key{pod.key()}, Wait{})
-	t.vanishes = o.Detach && o.Remove
+	t.vanishes, t.alone = o.Detach && o.Remove, o.NoDeps
 	if err := t.run(ctx); err != nil || o.Detach {
 		return name, err
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -39,19 +40,33 @@ func (p *Project) Start(ctx context.Context, scope Scope, wait Wait) error {
 	if err != nil {
 		return err
 	}
+	var started []key
 	for _, w := range workloads {
 		if home := w.homeAffinity(homes); home != nil && !w.isActive() && (w.stopped || w.finished) {
 			err = p.startAtHome(ctx, s.objects[w.key()], w, home)
 		} else {
 			err = p.start(ctx, s, w, services, true)
 		}
-		if err != nil {
+		if err == nil {
+			started = append(started, w.key())
+		} else if !p.goesOnWithout(w, scope, err) {
 			return err
 		}
 	}
-	t := p.starter(s, keysOf(workloads), wait)
+	t := p.starter(s, started, wait)
 	t.services = services
 	return t.run(ctx)
+}
+
+// goesOnWithout tells whether a verb leaves out a workload that it has failed to give new pods, and then warns. An
+// operator may only order containers, and must still be able to start what she has stopped.
+func (p *Project) goesOnWithout(w *workload, scope Scope, failure error) bool {
+	named := slices.ContainsFunc(w.serviceNames(), func(service string) bool { return slices.Contains(scope.Named, service) })
+	if !apierrors.IsForbidden(failure) || named || w.kind != kindJob && !w.stopped {
+		return false
+	}
+	p.warn(servicePath(w.Name), "it is not started, because it needs a new container: that takes the role edit")
+	return true
 }
 
 // existing returns the units of a scope. It is an error if the project has none, or a named service.
@@ -144,7 +159,11 @@ func (p *Project) runAgain(ctx context.Context, job *object, w *workload) error 
 	again := &object{Object: map[string]any{"spec": job.DeepCopy().Object["spec"]}}
 	again.SetGroupVersionKind(job.GroupVersionKind())
 	again.SetName(job.GetName())
-	again.SetLabels(job.GetLabels())
+	labels := job.GetLabels()
+	for label := range replica.Halted(job) {
+		delete(labels, label)
+	}
+	again.SetLabels(labels)
 	again.SetAnnotations(job.GetAnnotations())
 	unstructured.RemoveNestedField(again.Object, "spec", "suspend")
 	unstructured.RemoveNestedField(again.Object, "spec", "selector") // it and these labels have the old UID

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -31,7 +32,8 @@ func (p *Project) Stop(ctx context.Context, services []string, grace *int64) err
 // stopper stops units with the verb stop or kill.
 type stopper struct {
 	*orders
-	left []unit
+	left  []unit
+	began time.Time
 	// hooks are the failures of pre_stop.
 	hooks error
 }
@@ -41,7 +43,7 @@ func (p *Project) stop(ctx context.Context, units []unit, verb podoptions.Verb, 
 	if len(units) == 0 {
 		return nil, nil
 	}
-	t := &stopper{orders: p.orders(verb, orderwire.Request{Timeout: grace}), left: units}
+	t := &stopper{orders: p.orders(verb, orderwire.Request{Timeout: grace}), left: units, began: time.Now()}
 	err := p.until(ctx, func(s *snapshot) (bool, error) {
 		for {
 			before := len(t.left)
@@ -75,7 +77,7 @@ func (t *stopper) step(ctx context.Context, s *snapshot) error {
 	}
 	for _, u := range free {
 		containers := filter(s.containersOf(u), func(c Container) bool { return c.pod == nil || t.has(c) })
-		if slices.ContainsFunc(containers, t.goesOn) {
+		if slices.ContainsFunc(containers, t.goesOn) || t.endsHidden(s.workload(u.key), u) {
 			continue
 		}
 		if err := t.keepStopped(ctx, s.workload(u.key), containers); err != nil {
@@ -99,6 +101,8 @@ func (t *stopper) concerns(c Container) bool {
 func (t *stopper) goesOn(c Container) bool {
 	done, err := t.done(c)
 	switch {
+	case err != nil && health.Silenced(c.pod) && time.Since(t.began) < t.timeout(c.pod):
+		return true // its daemon may only be restarting
 	case err != nil && health.Silenced(c.pod):
 		t.warn(servicePath(c.Service), "its peer %s is unreachable. If that is only cut off, the container there runs until "+
 			"it is back", c.Peer)
@@ -106,6 +110,21 @@ func (t *stopper) goesOn(c Container) bool {
 		t.warn(servicePath(c.Service), "%v", err)
 	}
 	return !done && err == nil
+}
+
+// timeout is how long a container of a pod may take to end.
+func (t *stopper) timeout(pod *v1.Pod) time.Duration {
+	if t.verb == podoptions.VerbKill {
+		return 0
+	}
+	return time.Duration(*cmp.Or(t.request.Timeout, pod.Spec.TerminationGracePeriodSeconds, new(int64(0)))) * time.Second
+}
+
+// endsHidden tells whether a container of a unit still runs in a deleted pod, whose successor has taken its name.
+func (t *stopper) endsHidden(w *workload, u unit) bool {
+	return w != nil && !t.client.DryRun && slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool {
+		return pod.DeletionTimestamp != nil && !health.Silenced(pod) && statusOf(pod, u.Container).State.Running != nil
+	})
 }
 
 func (t *stopper) noteHook(c Container) {

@@ -130,6 +130,14 @@ func (p *Project) Converge(ctx context.Context, model *types.Project, retry bool
 	return u.prune(ctx)
 }
 
+// hasDoneItsWork tells whether a workload is a Job, or its containers have ended with 0 by themselves. A change of
+// other services does not run it again while nobody watches.
+func (w *workload) hasDoneItsWork() bool {
+	return w.kind == kindJob || !w.stopped && !slices.ContainsFunc(w.containers(), func(c Container) bool {
+		return !c.final || c.ExitCode != 0 || c.order.Halts()
+	})
+}
+
 // Difference is an object that [Project.Converge] would write or delete. One of the two may be nil.
 type Difference struct{ Before, After *unstructured.Unstructured }
 

@@ -203,7 +203,7 @@ func (u *upgrade) writeWorkload(ctx context.Context, c *change) error {
 		u.announce([]*workload{c.planned}, "Created")
 	case c.newPods:
 		u.announce([]*workload{c.planned}, "Recreated")
-	case u.options.NoStart, c.running.kind == kindJob && u.converges:
+	case u.options.NoStart, u.converges && c.running.hasDoneItsWork():
 	case u.client.DryRun && !c.running.isActive():
 		u.announce([]*workload{c.planned}, "Started")
 	case u.client.DryRun:

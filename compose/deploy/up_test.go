@@ -42,7 +42,8 @@ func TestUpChangesOnlyWhatDiffers(t *testing.T) {
 
 	before := u.ids()
 	u.must(u.up(shop, UpOptions{}))
-	u.wantSaid("differs-db-1 Running", "differs-migrate-1 Started", "differs-web-1 Running")
+	u.wantSaid("differs-db-1 Running", "differs-web-1 Running")
+	u.wantSaid("differs-migrate-1 Started")
 	u.wantReplaced(before)
 
 	u.must(u.up(strings.Replace(shop, "first", "second", 1), UpOptions{}))

@@ -51,6 +51,12 @@ func (m *Memory) AwaitsDependencies() bool { return m.OwesStart() && m.Order.Aft
 // Report is what the pod's status tells of the container's order and hooks. actual is its newest attempt, or nil.
 func (m *Memory) Report(actual *runtime.Container) podoptions.Report {
 	r := podoptions.Report{PostStart: m.PostStart, PreStop: m.PreStop}
+	if m.Order.ID != "" {
+		r.Restarts = max(m.OrderedAt, 0)
+		if m.Order.Verb == podoptions.VerbStart || m.Order.Verb == podoptions.VerbRestart {
+			r.Restarts = m.OrderedAt + 1
+		}
+	}
 	if m.Obeyed {
 		r.Order = m.Order.ID
 	}

@@ -167,11 +167,11 @@ func warmingUp(pod *corev1.Pod) bool {
 func restarting(pod *corev1.Pod, now time.Time) string {
 	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		last := s.LastTerminationState.Terminated
-		if s.RestartCount < 3 || s.State.Running == nil || last == nil || last.Reason == health.EndedWithSandbox {
+		if podoptions.Crashes(pod, s) < 3 || s.State.Running == nil || last == nil || last.Reason == health.EndedWithSandbox {
 			continue
 		}
 		if ran := last.FinishedAt.Sub(last.StartedAt.Time); ran < longTime && now.Sub(s.State.Running.StartedAt.Time).Abs() < 2*ran+startTime {
-			return fmt.Sprintf("%s has been restarted %d times, last after %s", s.Name, s.RestartCount, ending(last))
+			return fmt.Sprintf("%s has been restarted %d times, last after %s", s.Name, podoptions.Crashes(pod, s), ending(last))
 		}
 	}
 	return ""

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/replica"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
 )
@@ -22,6 +24,9 @@ import (
 func composed(manifest, container string) string {
 	const number = `{name: REPLICA, valueFrom: {fieldRef: {fieldPath: "metadata.annotations['` + replica.NumberAnnotation + `']"}}}`
 	options := fmt.Sprintf(`{"containers": {%q: {"restart": {"policy": "always"}}}}`, container)
+	if container == "" { // a Job
+		options = "{}"
+	}
 	return strings.NewReplacer(
 		"    metadata: {labels:", fmt.Sprintf("    metadata: {annotations: {%s: '%s'}, labels:", podoptions.Annotation, options),
 		"  replicas:", "  strategy: {type: Recreate}\n  replicas:",
@@ -157,5 +162,51 @@ func TestAStoppedReplicaThatIsScaledAwayComesBackNew(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		scale(2)
 		second.pod(s, "start")
+	})
+}
+
+func TestTheVolumeOfAStoppedServiceFailsOver(t *testing.T) {
+	Run(t, 3, func(s *Site) {
+		s.Must(s.Peers[0].Apply("notes", composed(Service(notes, 1), "service")))
+		primary, u := s.AwaitWrite(notes, time.Minute), unit{notes, 1}
+		s.AwaitProtected()
+		s.Must(primary.Order("stop", u.pod(s, "start").Name))
+		u.pod(s, "stop")
+		time.Sleep(30 * time.Second)
+		primary.CutPower()
+		other := s.Others(primary)[0]
+		s.Await(time.Minute, "another primary", func() error {
+			all, err := ask(other, func(ctx context.Context, c *Client) ([]admin.Volume, error) { return c.Admin.Volumes(ctx) })
+			if err == nil && all[0].Peer == primary.Name {
+				err = fmt.Errorf("it is %+v", all[0])
+			}
+			return err
+		})
+		s.Must(other.Order("start", u.pod(s, "stop").Name))
+		s.AwaitWrite(notes, time.Minute)
+	})
+}
+
+func TestAPausedJobStaysSoInItsNextPod(t *testing.T) {
+	Run(t, 1, func(s *Site) {
+		p, u := s.Peers[0], unit{"migrate", 1}
+		s.Must(p.Apply("migrate", composed(`
+apiVersion: batch/v1
+kind: Job
+metadata: {name: migrate}
+spec:
+  template:
+    metadata: {labels: {app: migrate}}
+    spec:
+      restartPolicy: Never
+      containers: [{name: web, image: `+strconv.Quote(WebImage)+`}]`, "")))
+		s.Must(p.Order("pause", u.pod(s, "start").Name))
+		u.pod(s, "pause")
+		p.CutPower()
+		p.Start()
+		p.AwaitServing()
+		time.Sleep(time.Minute)
+		s.Must(p.Order("unpause", u.pod(s, "pause").Name))
+		u.pod(s, "start")
 	})
 }

@@ -129,7 +129,7 @@ func (s Server) store(ctx context.Context, pod *v1.Pod, container string, order 
 // record sets or removes the [replica.HaltedLabel] of a container.
 func (s Server) record(ctx context.Context, pod *v1.Pod, container string, verb podoptions.Verb) error {
 	kind, name := workloads.Of(pod)
-	if kind != "Deployment" && kind != "DaemonSet" || pod.Annotations[podoptions.Annotation] == "" {
+	if kind != "Deployment" && kind != "DaemonSet" && kind != "Job" || pod.Annotations[podoptions.Annotation] == "" {
 		return nil
 	}
 	number, err := s.numberOf(ctx, pod)
@@ -141,10 +141,13 @@ func (s Server) record(ctx context.Context, pod *v1.Pod, container string, verb 
 		value = verb
 	}
 	patch := metadataPatch(map[string]any{"labels": map[string]any{replica.HaltedLabel(container, number): value}})
-	if kind == "Deployment" {
+	switch kind {
+	case "Deployment":
 		_, err = s.Client.AppsV1().Deployments(pod.Namespace).Patch(ctx, name, types.MergePatchType, patch, patchOptions())
-	} else {
+	case "DaemonSet":
 		_, err = s.Client.AppsV1().DaemonSets(pod.Namespace).Patch(ctx, name, types.MergePatchType, patch, patchOptions())
+	default:
+		_, err = s.Client.BatchV1().Jobs(pod.Namespace).Patch(ctx, name, types.MergePatchType, patch, patchOptions())
 	}
 	if apierrors.IsNotFound(err) {
 		return nil

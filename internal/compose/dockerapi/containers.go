@@ -22,6 +22,11 @@ func (s *server) listContainers(v *view, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, fail(http.StatusBadRequest, "limit must be a number")
 	}
+	for state := range slices.Values(f["status"]) {
+		if err := container.ValidateContainerState(container.ContainerState(state)); err != nil {
+			return nil, failure{err, http.StatusBadRequest}
+		}
+	}
 	all, found := isSet(r, "all") || limit > 0 || len(f["status"]) > 0, []container.Summary{}
 	for _, c := range slices.Backward(v.all) {
 		exited := func(code string) bool {

@@ -161,7 +161,8 @@ func actions(was, c *instance) (all []events.Action) {
 			all = append(all, action)
 		}
 	}
-	again := c.status.ContainerID != "" && (c.status.ContainerID != was.status.ContainerID || c.lastStart().After(was.lastStart().Time))
+	other := c.status.ContainerID != was.status.ContainerID && c.status.State.Waiting == nil
+	again := c.status.ContainerID != "" && (other || c.lastStart().After(was.lastStart().Time))
 	obeys := func(verb podoptions.Verb) bool {
 		return c.obeyed().Verb == verb && was.pod != nil && was.pod.UID == c.pod.UID && was.obeyed().ID != c.obeyed().ID
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/container"
 
@@ -23,6 +24,8 @@ const (
 	maxExecBody = 256 << 10
 	// The exit codes of Docker for a command that could not be started, and for a failure of its own.
 	notInvoked, engineFailed = 126, 125
+	// linger is how long a client may go on sending after its command has ended.
+	linger = 5 * time.Second
 )
 
 // readBody reads all of it, so that nothing is left on a connection that is taken over.
@@ -171,6 +174,12 @@ func (s *server) attach(w http.ResponseWriter, r *http.Request, e *execution, ru
 		stderr = io.Discard
 	}
 	s.finish(ctx, e, running, stdout, stderr)
+	if half, is := conn.(interface{ CloseWrite() error }); is && half.CloseWrite() == nil {
+		// Closing with unread input would reset the connection, and the client would not ask for the exit code.
+		if conn.SetReadDeadline(time.Now().Add(linger)) == nil {
+			_, _ = io.Copy(io.Discard, conn) // until the client hangs up, or the deadline
+		}
+	}
 	return nil
 }
 

@@ -32,7 +32,7 @@ func (s *server) inspectContainer(w http.ResponseWriter, r *http.Request, c *ins
 	}
 	found := container.InspectResponse{
 		ID: c.ID, Name: "/" + c.name, Created: stamp(c.pod.CreationTimestamp), Image: c.ImageID, Platform: "linux",
-		Args: []string{}, State: c.inspectState(), RestartCount: int(c.status.RestartCount),
+		Args: []string{}, State: c.inspectState(), RestartCount: podoptions.Crashes(c.pod, c.status),
 		Config: &container.Config{
 			Hostname: c.hostname(), Image: c.Image, Labels: c.Labels, Env: []string{}, WorkingDir: c.spec.WorkingDir,
 			Tty: c.spec.TTY, OpenStdin: c.spec.Stdin, ExposedPorts: exposed,

@@ -91,7 +91,8 @@ func (s *server) wait(w http.ResponseWriter, r *http.Request, c *instance) error
 	last, err := s.awaitEnd(r.Context(), c, condition)
 	answer := container.WaitResponse{StatusCode: int64(last.lastEnd().ExitCode)}
 	if err != nil {
-		answer.Error = &container.WaitExitError{Message: err.Error()}
+		// Docker's client prints only the code.
+		answer = container.WaitResponse{StatusCode: engineFailed, Error: &container.WaitExitError{Message: err.Error()}}
 	}
 	return send(w, answer)
 }

@@ -190,8 +190,8 @@ func (p Patience) ofEnd(pod *corev1.Pod, c corev1.ContainerStatus) Verdict {
 	case running != nil || end.FinishedAt.Time.Before(p.Since):
 	case stays:
 		v.Grade = Failed
-	case c.RestartCount >= crashLoop:
-		v.Grade, v.Why = Failed, fmt.Sprintf("%s, and has crashed %d times", v.Why, c.RestartCount)
+	case podoptions.Crashes(pod, c) >= crashLoop:
+		v.Grade, v.Why = Failed, fmt.Sprintf("%s, and has crashed %d times", v.Why, podoptions.Crashes(pod, c))
 	}
 	return v
 }

@@ -14,7 +14,7 @@ import (
 // HaltedDomain ends the domain of each [HaltedLabel].
 const HaltedDomain = ".halted.rookery.io/"
 
-// HaltedLabel of a Deployment or DaemonSet says that a user has stopped or paused a container of a replica. Its value is
+// HaltedLabel of a workload says that a user has stopped or paused a container of a replica. Its value is
 // that [podoptions.Verb]. It is no annotation, because `rollout undo` would bring an old one back.
 func HaltedLabel(container string, number int) string {
 	return container + HaltedDomain + strconv.Itoa(number)

@@ -31,7 +31,7 @@ type Replica struct {
 }
 
 // Of returns the replicas of one workload, by number and the outgoing ones last. It leaves out a pod that has failed or
-// terminates once its controller has made the next with its number. Pods that have none, as those of Jobs and of
+// terminates once its controller has made the next with its number. Pods that have none, as those of
 // earlier versions, get the free numbers by age.
 func Of(pods []*v1.Pod) (all []Replica) {
 	byOwner := map[types.UID][]*v1.Pod{}

@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // stopPods ends the pods that may have the files of reserved volumes, or of their groups. Each is an [*executor.Obstacle] until it
@@ -104,7 +105,10 @@ func groupClaims(of []*State) (used []string) {
 // started tells whether a container of a pod has run, so that the pod has its volumes.
 func started(pod *v1.Pod) bool {
 	containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
-	return slices.ContainsFunc(containers, func(c v1.ContainerStatus) bool { return c.State.Waiting == nil || c.RestartCount > 0 })
+	return slices.ContainsFunc(containers, func(c v1.ContainerStatus) bool {
+		inherited := podoptions.Stopped(pod) && c.ContainerID == "" // its end is that of its predecessor
+		return c.State.Waiting == nil && !inherited || c.RestartCount > 0
+	})
 }
 
 // stop evicts a pod. A budget that refuses is overridden: it would refuse for ever, since no successor can start.
