@@ -98,9 +98,14 @@ func execError(err error, doing string) error {
 	if cause := runtimeError.FindStringSubmatch(err.Error()); cause != nil {
 		return notStarted(doing + ": " + cause[1])
 	}
-	if _, cause, found := strings.Cut(err.Error(), "error sending request: "); found {
-		return fmt.Errorf("%s: its peer does not answer, and the service moves if that has died; see `rookery status` (%s)",
-			doing, cause)
+	for _, words := range []string{"error sending request: ", "error dialing backend: "} {
+		if _, cause, found := strings.Cut(err.Error(), words); found {
+			return fmt.Errorf("%s: its peer does not answer, and the service moves if that has died; see `rookery status` (%s)",
+				doing, cause)
+		}
+	}
+	if strings.Contains(err.Error(), "error reading from error stream") { // client-go has no type for it
+		return fmt.Errorf("%s: the connection broke, so its output may be incomplete; see `rookery status` (%w)", doing, err)
 	}
 	return fmt.Errorf("%s: %w", doing, err)
 }

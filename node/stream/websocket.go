@@ -1,12 +1,15 @@
 package stream
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"sync"
+	"time"
 
 	"k8s.io/apiserver/pkg/util/proxy"
 	"k8s.io/cri-streaming/pkg/streaming/remotecommand"
@@ -36,9 +39,35 @@ func (s *server) translate(w http.ResponseWriter, r *http.Request, opts *remotec
 	location := &url.URL{Scheme: "http", Host: "pipe", Path: r.URL.Path, RawQuery: r.URL.RawQuery}
 	proxy.NewStreamTranslatorHandler(location, transport, 0, proxy.Options{
 		Stdin: opts.Stdin, Stdout: opts.Stdout, Stderr: opts.Stderr, Tty: opts.TTY,
-	}).ServeHTTP(w, r)
+	}).ServeHTTP(lingering{w}, r)
 	return true
 }
+
+// linger is how long a client may go on sending after its command has ended.
+const linger = 5 * time.Second
+
+// lingering is an answer whose connection outlasts the client's input. Closed with some of that unread, it would be
+// reset, and the exit code lost on its way.
+type lingering struct{ http.ResponseWriter }
+
+func (l lingering) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buffered, err := http.NewResponseController(l.ResponseWriter).Hijack()
+	if err != nil {
+		return nil, nil, err
+	}
+	return lingeringConn{conn, sync.OnceValue(func() error {
+		defer time.AfterFunc(linger, func() { conn.Close() }).Stop()
+		_, _ = io.Copy(io.Discard, conn) // until the client hangs up
+		return conn.Close()
+	})}, buffered, nil
+}
+
+type lingeringConn struct {
+	net.Conn
+	close func() error
+}
+
+func (c lingeringConn) Close() error { return c.close() }
 
 // pipeListener accepts one connection.
 type pipeListener struct {

@@ -21,6 +21,7 @@ func tryDockerOnAPeer(t *testing.T) {
 		{`head -c 3000000 /dev/urandom >in; docker exec -i $c cat <in >out; cmp in out && echo same`, "same"},
 		{`docker exec -e A=b -w /bin -u 7 $c sh -c 'echo $A $PWD $(id -u); echo e >&2; exit 5' 2>/dev/null; echo $?`, "b /bin 7\n5"},
 		{`docker exec $c nothing 2>/dev/null; echo $?`, "127"},
+		{`seq 1000000 | docker exec -i $c sh -c 'exit 3'; echo $?`, "3"},
 		{`docker exec -d $c sh -c 'sleep 1; exec sleep 77'; sleep 2; docker top $c | grep -c 'sleep 77$'`, "1"},
 		{`mkdir d; echo x >d/a; docker cp d $c:/copy && docker cp $c:/copy/. back && cat back/a`, "x"},
 		{`docker logs $c 2>/dev/null`, "out"},
