@@ -62,9 +62,11 @@ asEachRole((role) => {
 
     await act(user, "Stop");
     await user.getByRole("dialog").getByRole("button", { name: "Stop" }).click();
-    await expect.poll(() => deployments(namespace)).toEqual(["web 0"]);
+    await expect(user.getByText(`The project ${namespace} is stopped.`)).toBeVisible({ timeout: 60_000 });
+    await expect(button(user, "Restart")).toBeHidden();
     await button(user, "Start").click();
-    await expect.poll(() => deployments(namespace)).toEqual(["web 1"]);
+    await expect(button(user, "Restart")).toBeVisible({ timeout: 60_000 });
+    await expect(button(user, "Start")).toBeHidden({ timeout: 60_000 });
 
     await act(user, "Take down");
     await user.getByRole("dialog").getByRole("button", { name: "Take down" }).click();

@@ -5,9 +5,11 @@ import { doubted } from "./pods";
 
 /** Objects from YAML. An object's uid is its name, and `of` names its controller. */
 function objects(text = "[]") {
-  return (parse(text) as Record<string, unknown>[]).map(({ name, of, ...rest }) => ({
+  return (parse(text) as Record<string, unknown>[]).map(({ name, of, annotations, ...rest }) => ({
     ...rest,
-    metadata: { name, uid: name, namespace: "shop", creationTimestamp: name, ownerReferences: of && [{ uid: of, controller: true }] },
+    metadata: {
+      name, annotations, uid: name, namespace: "shop", creationTimestamp: name, ownerReferences: of && [{ uid: of, controller: true }],
+    },
   })) as never[];
 }
 
@@ -17,6 +19,8 @@ const build = (workloads: string, services?: string, ingresses?: string, routes?
 
 const ready = "status: {phase: Running, conditions: [{type: Ready, status: 'True'}]}";
 const crashing = "status: {phase: Running, containerStatuses: [{state: {waiting: {reason: CrashLoopBackOff}}}]}";
+const ordered = (verb: string, state = "terminated: {exitCode: 137}") =>
+  `annotations: {order.rookery.io/app: '{"verb": "${verb}"}'}, status: {phase: Running, containerStatuses: [{name: app, state: {${state}}}]}`;
 const web = (replicas: number, status: string) => `
 - {kind: Deployment, name: web, spec: {replicas: ${replicas}, template: {metadata: {labels: {app: web}}}}, status: {${status}}}
 - {kind: ReplicaSet, name: web-1, of: web}`;
@@ -41,6 +45,10 @@ test("the images are those of the versions that have pods", () => {
 
 for (const [want, workloads] of Object.entries({
   "good Running": `${web(1, "readyReplicas: 1")}\n- {kind: Pod, name: a, of: web-1, ${ready}}`,
+  "idle Stopped (by an order)": `${web(1, "")}\n- {kind: Pod, name: a, of: web-1, ${ordered("stop")}}`,
+  "busy Stopping": `${web(1, "")}\n- {kind: Pod, name: a, of: web-1, ${ordered("stop", "running: {}")}}`,
+  "idle Paused": `${web(1, "")}\n- {kind: Pod, name: a, of: web-1, ${ordered("pause", "running: {}")}}`,
+  "good Partly stopped": `${web(2, "readyReplicas: 1")}\n- {kind: Pod, name: a, of: web-1, ${ordered("kill")}}`,
   "bad CrashLoopBackOff": `${web(1, "")}\n- {kind: Pod, name: a, of: web-1, ${crashing}}`,
   "warn CrashLoopBackOff": `${web(2, "readyReplicas: 1")}\n- {kind: Pod, name: a, of: web-1, ${crashing}}`,
   "busy Starting": `${web(1, "")}\n- {kind: Pod, name: a, of: web-1, status: {phase: Failed, reason: Evicted}}`,
@@ -61,7 +69,7 @@ for (const [want, workloads] of Object.entries({
 - {kind: Job, name: "1", of: nightly, status: {conditions: [{type: Complete, status: 'True'}]}}`,
 })) {
   test(`an application is ${want}`, () => {
-    expect(build(workloads).map(({ state }) => `${state.tone} ${state.text}`)).toEqual([want]);
+    expect(build(workloads).map(({ state }) => `${state.tone} ${state.text}`)).toEqual([want.replace(/ \(.*/, "")]);
   });
 }
 

@@ -5,7 +5,9 @@ import type * as api from "../api/kinds";
 import type { Problem } from "../api/site";
 import { addressBook, type Address, type Ways } from "./addresses";
 import { byText, groupBy } from "./format";
-import { completed, condition, isDone, isFinished, isReady, isUnknown, podState, starting, type State } from "./pods";
+import {
+  completed, condition, halted, isActive, isDone, isFinished, isReady, isUnknown, partlyStopped, podState, starting, stopped, type State,
+} from "./pods";
 import { claimOf } from "./volumes";
 
 export type Workload = api.Deployment | api.StatefulSet | api.DaemonSet | api.ReplicaSet | api.CronJob | api.Job | api.Pod;
@@ -106,7 +108,9 @@ function stateOf(object: Workload, pods: api.Pod[], children: Workload[]): State
   if (broken) return { ...broken, tone: ready > 0 ? "warn" : "bad" };
   const refused = (object.kind === "Deployment" || object.kind === "ReplicaSet") && verdictOn(object).refused;
   if (refused) return { text: "Pods refused", tone: ready > 0 ? "warn" : "bad", detail: refused };
-  if (wanted === 0) return { text: "Stopped", tone: "idle", is: "stopped" };
+  if (wanted === 0) return stopped;
+  const halts = pods.filter(isActive).flatMap((pod) => halted(pod) ?? []);
+  if (halts[0]) return halts.length < wanted ? partlyStopped : halts.find((state) => state !== stopped) ?? stopped;
   if (pods.length >= wanted && pods.every(isDone)) return completed;
   const update = updateState(object);
   if (update) return update;

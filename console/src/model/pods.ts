@@ -13,13 +13,17 @@ export interface State {
   /** More about it, if the API says more. */
   detail?: string;
   /** What it is, where code has to know: `text` is only shown. */
-  is?: "starting" | "stopped" | "completed" | "update-ended" | "nearly-full";
+  is?: "starting" | "stopped" | "partly-stopped" | "completed" | "update-ended" | "nearly-full";
   /** Of a pod: the reason that the peers' verdict has, too. */
   obstacle?: string;
 }
 
 export const starting: State = { text: "Starting", tone: "busy", is: "starting" };
 export const completed: State = { text: "Completed", tone: "idle", is: "completed" };
+export const stopped: State = { text: "Stopped", tone: "idle", is: "stopped" };
+export const partlyStopped: State = { text: "Partly stopped", tone: "good", is: "partly-stopped" };
+const stopping: State = { text: "Stopping", tone: "busy" };
+const paused: State = { text: "Paused", tone: "idle", detail: "`rookery compose unpause` lets it go on." };
 
 /** The condition of a type, of any object. */
 export const condition = <C extends { type: string }>(object: { status?: { conditions?: C[] } }, type: string) =>
@@ -65,9 +69,30 @@ export const isUnknown = (pod: Pod) => pod.status?.reason === unknown;
 /** What a container with Docker's lifecycle reports: its health, or that it has exited and stays so. */
 const lifecycleOf = (pod: Pod, container: string) => condition(pod, `state.rookery.io/${container}`);
 
+const hasCompleted = (pod: Pod, { name, state }: ContainerStatus) =>
+  state?.terminated?.exitCode === 0 && lifecycleOf(pod, name)?.reason === "Exited";
+
 /** Whether all its containers have exited with 0 and stay so. Such a pod is not ready, and lacks nothing. */
 export const isDone = (pod: Pod) => !!pod.status?.containerStatuses?.length && pod.status.containerStatuses
-  .every(({ name, state }) => state?.terminated?.exitCode === 0 && lifecycleOf(pod, name)?.reason === "Exited");
+  .every((status) => hasCompleted(pod, status) && !haltOf(pod, status));
+
+/** What a user's order has made of a container; undefined if it is to run. */
+function haltOf(pod: Pod, { name, state }: ContainerStatus): State | undefined {
+  try {
+    const { verb } = JSON.parse(pod.metadata.annotations?.[`order.rookery.io/${name}`] ?? "") as { verb?: unknown };
+    if (verb === "pause") return paused;
+    return verb === "stop" || verb === "kill" ? state?.running ? stopping : stopped : undefined;
+  } catch {
+    return undefined; // it has no order, or one that its peer ignores too
+  }
+}
+
+/** The state of a pod in which a user has stopped or paused a container. Such a pod is not ready on purpose. */
+export function halted(pod: Pod): State | undefined {
+  const all = pod.status?.containerStatuses ?? [], halts = all.flatMap((status) => haltOf(pod, status) ?? []);
+  if (halts.length > 0 && all.some((status) => !haltOf(pod, status) && !hasCompleted(pod, status))) return partlyStopped;
+  return halts.find((state) => state !== stopped) ?? halts[0];
+}
 
 const obstructed = (obstacle: string, detail?: string): State => ({ text: obstacle, tone: "bad", obstacle, detail });
 
@@ -88,7 +113,8 @@ export function podState(pod: Pod): State {
   if (pod.metadata.deletionTimestamp) return { text: "Terminating", tone: "busy" };
   if (phase === "Succeeded" || isDone(pod)) return completed;
   if (reason) return isUnknown(pod) ? { text: reason, tone: "warn", detail: message } : obstructed(reason, message);
-  const obstacle = statusesOf(pod).map((status) => obstacleOf(status, lifecycleOf(pod, status.name))).find(Boolean);
+  const obstacle = statusesOf(pod).filter((status) => !haltOf(pod, status))
+    .map((status) => obstacleOf(status, lifecycleOf(pod, status.name))).find(Boolean) ?? halted(pod);
   if (obstacle) return obstacle;
   if (phase === "Failed") return { text: phase, tone: "bad", detail: message };
   if (isReady(pod)) return { text: "Running", tone: "good" };

@@ -10,13 +10,13 @@ import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
 import { Menu } from "../../ui/menu";
 import { ask as askSource } from "../sources/request";
-import { isStopped, type ProjectState } from "./state";
+import { canStart, isStopped, type ProjectState } from "./state";
 import { begin } from "./work";
 
 /** `edit` is the address of the editor, if that is to be offered. */
 export function Actions({ project, name, edit }: { project: ProjectState; name: string; edit?: string }) {
   const { namespace, rights, source } = project, services = project.services.value ?? [];
-  const patches = rights.may("patch", kinds.deployments) && services.length > 0;
+  const may = (verb: string) => rights.may("create", kinds.pods, { subresource: verb }) && services.length > 0;
   const deletes = rights.may("delete", kinds.deployments) && !source;
   const syncs = useRights(source?.namespace ?? namespace).may("patch", kinds.sources);
   const runs = services.some((service) => !isStopped(service) && service.state.is !== "completed");
@@ -25,11 +25,11 @@ export function Actions({ project, name, edit }: { project: ProjectState; name: 
   };
   return (
     <>
-      {patches && !source && services.some(isStopped) && (
+      {may("start") && !source && services.some(canStart) && (
         <Button icon={Play} onClick={() => { begin(namespace, "start"); }}>Start</Button>
       )}
-      {patches && runs && (
-        <Button icon={RotateCw} onClick={ask("restart", "Restart", "Each service gets new containers. Volumes keep their data.")}>
+      {may("restart") && runs && (
+        <Button icon={RotateCw} onClick={ask("restart", "Restart", "Its containers restart, with their files.")}>
           Restart
         </Button>
       )}
@@ -39,9 +39,9 @@ export function Actions({ project, name, edit }: { project: ProjectState; name: 
       )}
       {edit && <ButtonLink look="primary" icon={Pencil} href={edit}>Edit</ButtonLink>}
       <Menu label="More actions" items={[
-        patches && runs && !source && {
+        may("stop") && runs && !source && {
           label: "Stop", icon: Square,
-          run: ask("stop", "Stop", "Its containers end, and their logs go with them. Addresses and volumes stay."),
+          run: ask("stop", "Stop", "Its containers end. Their files, logs and addresses stay."),
         },
         deletes && services.length > 0 && {
           label: "Take down", icon: CircleOff,

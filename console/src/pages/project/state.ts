@@ -53,7 +53,9 @@ export function overall(services: Application[]): State {
     if (worst) return { ...worst.state, text: tone === "busy" ? worst.state.text : `${worst.name}: ${worst.state.text}` };
   }
   if (!services.some(({ state }) => state.tone === "good")) return { text: "Stopped", tone: "idle" };
-  return services.some(isStopped) ? { text: "Partly stopped", tone: "warn" } : { text: "Running", tone: "good" };
+  return services.some(canStart) ? { text: "Partly stopped", tone: "warn" } : { text: "Running", tone: "good" };
 }
 
 export const isStopped = ({ state }: Application) => state.is === "stopped";
+
+export const canStart = (service: Application) => isStopped(service) || service.state.is === "partly-stopped";
