@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 )
 
 // step is what is to be done about an entry.
@@ -40,6 +42,8 @@ func (e *entry) decide(o *object, r *running, now time.Time) step {
 		return fetchAhead
 	case o.paused:
 		e.Waits = "the rollout is paused"
+	case len(replica.Halted(o)) > 0: // nobody would see whether the new image works
+		e.Waits = "a container is stopped or paused"
 	case pin == "" && (len(r.revisions) > 1 || o.observed < o.Generation): // with a pin, this may be the cure
 		e.Waits = "another update is under way"
 	case e.Current == "":
