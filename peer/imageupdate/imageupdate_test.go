@@ -231,8 +231,11 @@ func TestAnUpdateWaits(t *testing.T) {
 		hold("stocktaking")
 		w.expect(true, "", "shop/site is on hold")
 		hold("")
-		w.edit(func(d *appsv1.Deployment) { d.Spec.Paused = true })
-		w.expect(false, "", "paused")
+		labels := map[string]string{"app.halted.rookery.io/1": "stop"}
+		w.edit(func(d *appsv1.Deployment) { d.Labels, labels = labels, d.Labels })
+		w.expect(false, "", "stopped")
+		w.edit(func(d *appsv1.Deployment) { d.Labels, d.Spec.Paused = labels, true })
+		w.expect(false, "", "rollout is paused")
 		w.edit(func(d *appsv1.Deployment) { d.Spec.Paused, d.Annotations[Annotation] = false, "nightly" })
 		w.expect(false, "", "malformed")
 		w.edit(func(d *appsv1.Deployment) { d.Annotations[Annotation] = "02:00-03:00" })
