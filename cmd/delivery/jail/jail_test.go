@@ -105,7 +105,8 @@ func TestARunEndsWithTheDaemon(t *testing.T) {
 func TestMemoryIsLimited(t *testing.T) {
 	privileged.Require(t)
 	cmd, _, _, stderr := start(t, delivery.Job{Dir: t.TempDir(), Name: "allocate"})
-	if err := cmd.Wait(); err == nil || !regexp.MustCompile(`fatal error: .*memory`).MatchString(stderr.String()) {
+	// If the limit hits the garbage collector's own queue, Go 1.26 crashes without a word of memory.
+	if err := cmd.Wait(); err == nil || !regexp.MustCompile(`fatal error: .*memory|\(\*spanQueue\)`).MatchString(stderr.String()) {
 		t.Errorf("%v: %.500s", err, stderr)
 	}
 }
