@@ -134,7 +134,11 @@ type objects struct {
 // workload is a Deployment, a DaemonSet or a Job.
 type workload struct {
 	metav1.ObjectMeta `json:"metadata"`
-	Spec              struct{ Template v1.PodTemplateSpec }
+	Spec              struct {
+		Template v1.PodTemplateSpec
+		Replicas *int // of a Deployment
+	}
+	Status struct{ StartTime *metav1.Time } // of a Job
 }
 
 func (c Caller) read(ctx context.Context, scope string) (*objects, error) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/objects/containernames"
+	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
 	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 	"github.com/rundigitalplatform/rookery/published"
 )
@@ -43,10 +44,8 @@ func (o *objects) instances(v *view, log *slog.Logger) (all []*instance) {
 	}
 	for _, w := range slices.Concat(o.workloads[0].Items, o.workloads[1].Items, o.workloads[2].Items) {
 		key := workloadOf(w.ObjectMeta)
-		if owners[key] = w.ObjectMeta; len(pods[key]) == 0 {
-			pod := &v1.Pod{ObjectMeta: w.Spec.Template.ObjectMeta, Spec: w.Spec.Template.Spec}
-			pod.Name, pod.Namespace, pod.UID, pod.CreationTimestamp = "", w.Namespace, w.UID, w.CreationTimestamp
-			pods[key] = []*v1.Pod{pod}
+		if owners[key] = w.ObjectMeta; len(pods[key]) == 0 && !w.hasNoReplicas() {
+			pods[key] = []*v1.Pod{w.standIn()}
 		}
 	}
 	for key, siblings := range pods {
@@ -72,6 +71,23 @@ func (o *objects) instances(v *view, log *slog.Logger) (all []*instance) {
 		return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.name, b.name))
 	})
 	return all
+}
+
+// hasNoReplicas tells whether the files give a Deployment none, as opposed to one that is not started.
+func (w workload) hasNoReplicas() bool {
+	var described struct{ Replicas *int }
+	return w.Spec.Replicas != nil && json.Unmarshal([]byte(w.Annotations[containernames.Annotation]), &described) == nil &&
+		described.Replicas != nil && *described.Replicas == 0
+}
+
+// standIn is a pod without a name, for a workload that has none. It is pending unless the workload has run.
+func (w workload) standIn() *v1.Pod {
+	pod := &v1.Pod{ObjectMeta: w.Spec.Template.ObjectMeta, Spec: w.Spec.Template.Spec}
+	pod.Name, pod.Namespace, pod.UID, pod.CreationTimestamp = "", w.Namespace, w.UID, w.CreationTimestamp
+	if w.Annotations[keptlayers.Annotation] == "" && w.Status.StartTime == nil {
+		pod.Status.Phase = v1.PodPending
+	}
+	return pod
 }
 
 // record is the data of that of a namespace's project; nil if it has none.

@@ -245,3 +245,25 @@ func TestChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestAWorkloadWithoutPods(t *testing.T) {
+	for annotations, want := range map[string]string{
+		`"compose.rookery.io/services": "{\"replicas\": 0}"`:                                "",
+		`"compose.rookery.io/services": "{\"replicas\": 1}"`:                                "created",
+		`"compose.rookery.io/services": "{\"replicas\": 1}", "rookery.io/keep-layers": "x"`: "exited",
+	} {
+		var o objects
+		text := `{"items": [{"metadata": {"annotations": {` + annotations + `}},
+			"spec": {"replicas": 0, "template": {"spec": {"containers": [{"name": "app"}]}}}}]}`
+		if err := json.Unmarshal([]byte(text), &o.workloads[0]); err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, c := range o.instances(&view{}, slog.Default()) {
+			got += string(c.State)
+		}
+		if got != want {
+			t.Errorf("with %s it is %q, want %q", annotations, got, want)
+		}
+	}
+}

@@ -96,7 +96,7 @@ func newInstance(pod *v1.Pod, spec v1.Container) *instance {
 		}
 	}
 	switch {
-	case pod.Name == "":
+	case pod.Name == "" && pod.Status.Phase != v1.PodPending:
 		c.state.Status = "exited"
 	case lost(pod):
 		c.state.Status, c.state.Health = "dead", ""
