@@ -98,13 +98,14 @@ func execError(err error, doing string) error {
 	if cause := runtimeError.FindStringSubmatch(err.Error()); cause != nil {
 		return notStarted(doing + ": " + cause[1])
 	}
+	// These messages are Kubernetes', which has no types for them. The first is that of an earlier version's API.
 	for _, words := range []string{"error sending request: ", "error dialing backend: "} {
 		if _, cause, found := strings.Cut(err.Error(), words); found {
 			return fmt.Errorf("%s: its peer does not answer, and the service moves if that has died; see `rookery status` (%s)",
 				doing, cause)
 		}
 	}
-	if strings.Contains(err.Error(), "error reading from error stream") { // client-go has no type for it
+	if strings.Contains(err.Error(), "error reading from error stream") {
 		return fmt.Errorf("%s: the connection broke, so its output may be incomplete; see `rookery status` (%w)", doing, err)
 	}
 	return fmt.Errorf("%s: %w", doing, err)

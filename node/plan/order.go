@@ -141,7 +141,8 @@ func (s *step) renew() bool {
 
 // SandboxRenewed is [SandboxReplaced] after an [Action] with an Order. As Docker Compose does with the hooks pre_start,
 // it leaves the init containers done: see [reinitialize].
-func SandboxRenewed(pod *v1.Pod, memory map[string]*Memory, old *runtime.Sandbox, now time.Time, terminated func(string, *runtime.Container) *v1.ContainerStateTerminated) {
+func SandboxRenewed(pod *v1.Pod, memory map[string]*Memory, old *runtime.Sandbox, now time.Time,
+	terminated func(string, *runtime.Container) *v1.ContainerStateTerminated) {
 	SandboxReplaced(pod, memory, old, now, terminated)
 	for i := range pod.Spec.InitContainers {
 		c := &pod.Spec.InitContainers[i]

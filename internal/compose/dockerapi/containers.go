@@ -22,7 +22,7 @@ func (s *server) listContainers(v *view, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, fail(http.StatusBadRequest, "limit must be a number")
 	}
-	for state := range slices.Values(f["status"]) {
+	for _, state := range f["status"] {
 		if err := container.ValidateContainerState(container.ContainerState(state)); err != nil {
 			return nil, failure{err, http.StatusBadRequest}
 		}
