@@ -33,7 +33,6 @@ type shop struct {
 	dir                  string // has a file of receipts for each database
 	synchrony            lifecycle.Synchrony
 	primary, copy, third string
-	cramped              []string // peers that get no copy, since their disks were full in the last minutes
 }
 
 // openShop starts the pod on volumes that are not synchronous.
@@ -107,13 +106,11 @@ func (s *shop) placed() (peers []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s.cramped = nil
 	for _, pv := range list.Items {
 		r := volume.RecordOf(&pv, nil)
 		if !strings.HasPrefix(r.Claim, "shop/") {
 			continue
 		}
-		s.cramped = append(s.cramped, r.Cramped...)
 		if r.Synchronous != s.synchrony || len(r.InSync) != 1 || r.Pinned {
 			return nil, fmt.Errorf("%s has the state %s", r.Claim, pv.Annotations[volume.StateAnnotation])
 		}

@@ -49,9 +49,7 @@ func faults() map[string]func(*shop) {
 		"strict": func(s *shop) {
 			s.become(lifecycle.Strict)
 			s.do(power, s.copy)
-			if !slices.Contains(s.cramped, s.third) {
-				s.sells(10)
-			}
+			s.sells(10)
 			s.do(cureDisk, s.copy)
 			s.become(lifecycle.Synchronous)
 		},
@@ -135,16 +133,13 @@ func (s *shop) loseCopy(strike, cure verb) {
 	}
 	said, alone := false, time.Duration(0)
 	labtest.Eventually(s.t, labtest.Patience, func() error {
-		unsaid := s.says("shop/", "synchronous")
-		said = said || unsaid == nil
+		said = said || s.says("shop/", "synchronous") == nil
 		asked := time.Since(began) - pause
 		peers, err := s.placed()
 		if err != nil {
 			alone = asked
 		}
 		switch {
-		case slices.Contains(s.cramped, s.third):
-			return unsaid
 		case slices.Contains(peers, s.copy):
 			return fmt.Errorf("the volumes are still on %v", peers)
 		case err == nil:

@@ -169,7 +169,7 @@ func (r *Record) hasAcknowledged(p Position) (has bool) {
 }
 
 // replaceable tells whether a synchronous group gets another copy at once for that of a peer that is dead or refuses
-// it: until it has one, it acknowledges writes alone or not at all.
+// it: until it has one, it acknowledges writes alone or not at all. In place of a dead peer one is tried that has lacked room.
 func (p *planner) replaceable(g group, peer string) bool {
 	dead, stopped := p.Peers[peer].Dead, g.any(func(r *Record) bool { return slices.Contains(r.Stopped, peer) })
 	if g.synchrony() == "" || stopped || !dead && (!g.refusedBy(peer) || g.inSync(peer)) {
@@ -177,7 +177,8 @@ func (p *planner) replaceable(g group, peer string) bool {
 	}
 	able := 0
 	for name, other := range p.Peers {
-		able += rank(other.Ready && name != g[0].Primary() && !p.avoids(g, name) && (dead || !g.refusedBy(name)))
+		suits := dead && !p.unsuited(g, name) || !p.avoids(g, name) && !g.refusedBy(name)
+		able += rank(other.Ready && name != g[0].Primary() && suits)
 	}
 	return able >= g.wanted()
 }

@@ -158,6 +158,24 @@ func TestADeadMirrorIsReplacedAtOnce(t *testing.T) {
 	}
 }
 
+func TestAPeerThatWasFullIsTriedInPlaceOfADeadMirror(t *testing.T) {
+	v := journaled(Mirror{})
+	v.Peers["h2"], v.Room = Peer{Dead: true}, map[string]int64{}
+	records(func(r *Record) { r.InSync, r.Mirrors, r.Cramped = nil, nil, []string{"h3"} })(v)
+	for _, step := range []struct {
+		h2   Peer
+		want []string
+	}{{Peer{Dead: true}, []string{"h3"}}, {Peer{Alive: true, Ready: true}, []string{"h2", "h3"}}} {
+		v.Peers["h2"] = step.h2
+		for i, a := range Place(v) {
+			v.Records[i] = a.Records[0]
+		}
+		if r := v.Records[1]; !slices.Equal(r.Copies, step.want) || len(Place(v)) > 0 {
+			t.Fatalf("the copies are on %v, and then it does %+v", r.Copies, Place(v))
+		}
+	}
+}
+
 func TestPodsAreNotRestartedBeforeTheirFolderIsClear(t *testing.T) {
 	v := pair("h1")
 	v.Records[0].Synchrony, v.Exposed = Synchronous, []string{"log"}
