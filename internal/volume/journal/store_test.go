@@ -132,6 +132,22 @@ func TestNothingIsConfirmedWithoutTheSnapshot(t *testing.T) {
 }
 
 // A file that is used again has the frames of its last use behind its own. A power cut leaves any beginning of these.
+// Otherwise the old primary could get a write confirmed after the failover.
+func TestAnEmptySessionIsEndedByAReplay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t.TempDir())
+		p := send(s, []string{"a"}, "a1 !")
+		defer p.Close()
+		if !s.Has(headsOf("a1"), "a") {
+			t.Fatal("no replay is asked for while a session is open")
+		}
+		must(replayed(t, s, "a1", "a"))
+		if _, err := p.Write(Numbered(KindBarrier, 9)); err == nil || s.Has(headsOf("a1"), "a") {
+			t.Error("the session has outlived the replay")
+		}
+	})
+}
+
 func TestATornEndIsABeginningOfTheChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
