@@ -50,7 +50,8 @@ func measureAPI(ctx context.Context, b *bench) ([]figure, error) {
 		return fmt.Sprintf("kube-apiserver %.0f", rate)
 	}
 	return []figure{
-		{name: "api/creates", value: one.Creates, unit: "1/s", yardstick: beside(kube.Creates), budget: 1.5 * kube.Creates, atLeast: true}, // measured: 1.84; the goal is 2
+		// Measured: 1.84. The goal is 2.
+		{name: "api/creates", value: one.Creates, unit: "1/s", yardstick: beside(kube.Creates), budget: 1.5 * kube.Creates, atLeast: true},
 		{name: "api/gets", value: one.Gets, unit: "1/s", yardstick: beside(kube.Gets), budget: 1.5 * kube.Gets, atLeast: true},
 		{name: "api/get+update", value: one.Updates, unit: "1/s", yardstick: beside(kube.Updates)},
 		{name: "api/creates-3-peers", value: three.Creates, unit: "1/s", yardstick: "-"},

@@ -155,7 +155,8 @@ func measureFailover(ctx context.Context, b *bench) ([]figure, error) {
 		{name: "failover/last-failed-request", value: last[observer], unit: "s", yardstick: "-", budget: 3},
 		{name: "failover/last-failed-from-pod", value: max(last["a pod on "+observer], last["a pod on "+lead]), unit: "s", yardstick: "-", budget: 3},
 		{name: "failover/last-failed-by-ingress", value: last["client"], unit: "s", yardstick: "-", budget: 3},
-		{name: "failover/10-of-30-ready", value: moved.Seconds(), unit: "s", yardstick: "Swarm 19-21, Kubernetes 350", budget: 11}, // measured: 9.7; the goal is 9
+		// Measured: 9.7. The goal is 9.
+		{name: "failover/10-of-30-ready", value: moved.Seconds(), unit: "s", yardstick: "Swarm 19-21, Kubernetes 350", budget: 11},
 		{name: "failover/writes-after-leader", value: writes.Seconds(), unit: "s", yardstick: "-", budget: 3},
 	}, nil
 }
