@@ -3,6 +3,8 @@ package volume
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -30,6 +32,21 @@ func ParseSynchrony(text string) (lifecycle.Synchrony, error) {
 		return "", nil
 	}
 	return "", fmt.Errorf("write %s, %s or false", lifecycle.Synchronous, lifecycle.Strict)
+}
+
+// CheckSynchronous is an error that names the nodes whose version has no synchronous volumes; nil: there are none.
+func CheckSynchronous(nodes map[string]*v1.Node) error {
+	var old []string
+	for name, node := range nodes {
+		if !slices.Contains(node.Status.DeclaredFeatures, SynchronousFeature) {
+			old = append(old, name)
+		}
+	}
+	if len(old) == 0 {
+		return nil
+	}
+	slices.Sort(old)
+	return fmt.Errorf("the version of %s has no synchronous volumes: upgrade every peer first (`rookery upgrade`)", strings.Join(old, ", "))
 }
 
 // synchronyOf is what a claim or the class of its volume asks for. The volume keeps what it has while that is not known:

@@ -21,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -52,10 +53,11 @@ the change is in force and a copy is in sync. Without a mode it shows the state.
 		if len(args) == 2 && !known {
 			return fmt.Errorf("%q is not a mode: write on, strict or off", args[1])
 		}
-		s := synchronySwitch{out: c.OutOrStdout(), list: func(ctx context.Context, namespace string) (all []inventory.Volume, err error) {
+		s := synchronySwitch{out: c.OutOrStdout(), status: askStatus}
+		s.list = func(ctx context.Context, namespace string) (all []inventory.Volume, err error) {
 			err = callPeer(ctx, http.MethodGet, inNamespace(namespace, "volumes"), nil, &all)
 			return all, err
-		}}
+		}
 		if s.namespace, s.claim, err = claimArgument(c, args[0]); err != nil {
 			return err
 		} else if s.api, err = dialAPI(); err != nil {
@@ -79,6 +81,7 @@ the change is in force and a copy is in sync. Without a mode it shows the state.
 type synchronySwitch struct {
 	api              kubernetes.Interface
 	list             func(ctx context.Context, namespace string) ([]inventory.Volume, error)
+	status           func(context.Context) (admin.Status, error)
 	namespace, claim string
 	out              io.Writer
 }
@@ -122,16 +125,30 @@ func (s synchronySwitch) set(ctx context.Context, v inventory.Volume, wanted lif
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
-	for {
+	for said := map[string]bool{}; ; {
 		now, err := s.find(ctx) // a peer may be restarting
 		if err == nil {
 			if v = now; awaitedSynchrony(v, wanted) == "" {
 				return v, nil
 			}
 		}
+		if wanted != "" && v.Synchronous == "" {
+			s.sayFolders(ctx, v.Peer, said)
+		}
 		if stuck := v.Uncopyable != nil && v.Synchronous == string(wanted); stuck || !backoff.Sleep(ctx, time.Second) {
 			return v, errors.Join(fmt.Errorf("%s %s. The request stands: `rookery status` says what it waits for",
 				v.Shown(), awaitedSynchrony(v, wanted)), err)
+		}
+	}
+}
+
+// sayFolders prints what keeps the namespace's folders on a peer, unless it has been said.
+func (s synchronySwitch) sayFolders(ctx context.Context, peer string, said map[string]bool) {
+	status, _ := s.status(ctx) // the wait goes on without it, as for a user who may not ask
+	for _, p := range status.Problems {
+		if strings.HasPrefix(p.ID, admin.PeerID(peer, "folder/"+s.namespace+"/")) && !said[p.What] {
+			said[p.What] = true
+			printProblem(s.out, "", p)
 		}
 	}
 }
@@ -149,12 +166,11 @@ func (s synchronySwitch) check(ctx context.Context, v inventory.Volume, wanted l
 	} else if err != nil {
 		return fmt.Errorf("list the nodes: %w", err)
 	}
+	byName := map[string]*v1.Node{}
 	for _, node := range nodes.Items {
-		if !slices.Contains(node.Status.DeclaredFeatures, volume.SynchronousFeature) {
-			return fmt.Errorf("the version of %s has no synchronous volumes: upgrade every peer first (`rookery upgrade`)", node.Name)
-		}
+		byName[node.Name] = &node
 	}
-	return nil
+	return volume.CheckSynchronous(byName)
 }
 
 // annotate writes "false" for off, since the claim's class may be synchronous.

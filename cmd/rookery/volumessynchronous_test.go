@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -45,17 +46,18 @@ func TestSwitchSynchrony(t *testing.T) {
 		old              bool
 		annotation, says string
 	}{
-		"on":             {"true", "copy, copy, true copy, true mirror", false, "true", "are restarted.\nshop/data is synchronous: a failover to h2 loses nothing"},
-		"on, alone":      {"true", ", true", false, "true", "no copy is in sync: only h1 has its latest writes"},
-		"strict":         {"strict", "true mirror, true mirror, strict mirror", false, "strict", "is strictly synchronous: a failover"},
-		"strict, alone":  {"strict", "", false, "", "has no peer for a copy"},
-		"off":            {"", "true mirror, true mirror, copy", true, "false", "is asynchronous"},
-		"off, in vain":   {"", "true mirror grouped", false, "false", "is synchronous, as shop/log asks"},
-		"a strict group": {"true", "strict mirror grouped", false, "true", "is strictly synchronous, as shop/log asks"},
-		"not in force":   {"true", "copy", false, "true", "is still asynchronous. The request stands"},
-		"no copy":        {"true", "copy, true copy stuck, true mirror", false, "true", "no copy is in sync yet. The request stands"},
-		"local":          {"true", "local", false, "", "claim shop/data is not replicated"},
-		"an old peer":    {"true", "copy", true, "", "the version of h1 has no synchronous volumes"},
+		"on":               {"true", "copy, copy, true copy, true mirror", false, "true", "are restarted.\nshop/data is synchronous: a failover to h2 loses nothing"},
+		"a folder is open": {"true", "copy, held, held, held, true mirror", false, "true", "restarted.\n! vim has it\n  \nshop/data is synchronous"},
+		"on, alone":        {"true", ", true", false, "true", "no copy is in sync: only h1 has its latest writes"},
+		"strict":           {"strict", "true mirror, true mirror, strict mirror", false, "strict", "is strictly synchronous: a failover"},
+		"strict, alone":    {"strict", "", false, "", "has no peer for a copy"},
+		"off":              {"", "true mirror, true mirror, copy", true, "false", "is asynchronous"},
+		"off, in vain":     {"", "true mirror grouped", false, "false", "is synchronous, as shop/log asks"},
+		"a strict group":   {"true", "strict mirror grouped", false, "true", "is strictly synchronous, as shop/log asks"},
+		"not in force":     {"true", "copy", false, "true", "is still asynchronous. The request stands"},
+		"no copy":          {"true", "copy, true copy stuck, true mirror", false, "true", "no copy is in sync yet. The request stands"},
+		"local":            {"true", "local", false, "", "claim shop/data is not replicated"},
+		"an old peer":      {"true", "copy", true, "", "the version of h1 has no synchronous volumes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -69,6 +71,11 @@ func TestSwitchSynchrony(t *testing.T) {
 				s.list = func(context.Context, string) ([]inventory.Volume, error) {
 					defer func() { states = states[min(1, len(states)-1):] }()
 					return []inventory.Volume{volumeThatIs(states[0])}, nil
+				}
+				s.status = func(context.Context) (admin.Status, error) {
+					return admin.Status{Problems: []admin.Problem{
+						{ID: "peer/h1/folder/" + map[bool]string{true: "shop", false: "shopping"}[states[0] == " held"] + "/log/bind", What: "vim has it"},
+					}}, nil
 				}
 				v, err := s.find(t.Context())
 				if err == nil {

@@ -80,14 +80,8 @@ func (s synchronies) check(key string, claim *v1.PersistentVolumeClaim, wanted l
 
 // refuseOldPeers is for a volume that becomes synchronous. One that is so already must not keep its project from updates.
 func (t *translation) refuseOldPeers(key string) {
-	var old []string
-	for name, node := range t.site.Nodes {
-		if !slices.Contains(node.Status.DeclaredFeatures, volume.SynchronousFeature) {
-			old = append(old, name)
-		}
-	}
-	if slices.Sort(old); len(old) > 0 {
-		t.refuse(key, "the version of %s has no synchronous volumes: upgrade every peer first (`rookery upgrade`)", listed(old))
+	if err := volume.CheckSynchronous(t.site.Nodes); err != nil {
+		t.refuse(key, "%v", err)
 	}
 }
 

@@ -185,16 +185,19 @@ func (b *Binder) departure() (departing, powersOff bool) {
 // Problems are the folders whose volumes cannot be bound or taken back.
 func (b *Binder) Problems() (all []adminwire.Problem) {
 	for _, one := range b.all() {
-		err := one.failure.Load()
-		if r := one.request.Load(); err == nil && r != nil && r.refusal != nil {
-			err = &r.refusal
+		err, asked := one.failure.Load(), one.request.Load()
+		if err == nil && asked != nil && asked.refusal != nil {
+			err = &asked.refusal
 		} else if err == nil {
 			continue
 		}
 		p := adminwire.OnPeer(b.server.cfg.Self, "folder/"+one.name()+"/bind", adminwire.Warning,
 			fmt.Sprintf("the folder of claim %s %v", one.shownName(), *err), "remove the cause; it is retried automatically")
 		if p.Early, p.Patience = adminwire.Hidden, 2*patience; errors.As(*err, new(bindmount.InUse)) {
-			p.Early, p.Do = "", "end that, or close its files; `rookery operations` shows what waits"
+			p.Early, p.Do = "", "end that, or close its files"
+			if asked != nil {
+				p.Do += "; `rookery operations` shows what waits"
+			}
 		}
 		all = append(all, p)
 	}
