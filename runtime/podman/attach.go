@@ -13,7 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// Attach implements runtime.Runtime. By Podman's attach, unless that would end an
+// Attach implements runtime.Runtime. It uses conmon's socket, unless that would end an
 // input which has to go on: conmon closes the container's when any client of it
 // leaves, one that only reads too, and Podman cannot ask it for --leave-stdin-open.
 func (r *Runtime) Attach(ctx context.Context, containerID string, streams runtime.Streams) error {
@@ -37,11 +37,7 @@ func (r *Runtime) attach(ctx context.Context, containerID string, streams runtim
 	if data.Config.OpenStdin && !streams.TTY && !once {
 		return r.attachBeside(ctx, data, streams)
 	}
-	query := map[string][]string{"stream": {"true"}, "stdout": {"true"}, "stderr": {"true"}}
-	if streams.Stdin != nil {
-		query["stdin"] = []string{"true"}
-	}
-	s, err := r.engine.hijack(ctx, "/containers/"+containerID+"/attach", query, nil)
+	s, err := dialConmon(data)
 	if err != nil {
 		return err
 	}
@@ -56,6 +52,8 @@ func (r *Runtime) attach(ctx context.Context, containerID string, streams runtim
 	return s.pump(ctx, streams)
 }
 
+var errNotRunning = errors.New("it does not run")
+
 // inspectRunning returns what Podman says of a container that runs, with State and Config.
 func (r *Runtime) inspectRunning(ctx context.Context, containerID string) (*inspection, error) {
 	data, err := r.inspect(ctx, containerID)
@@ -63,7 +61,7 @@ func (r *Runtime) inspectRunning(ctx context.Context, containerID string) (*insp
 		return nil, err
 	}
 	if data.State == nil || !data.State.Running || data.Config == nil {
-		return nil, errors.New("it does not run")
+		return nil, errNotRunning
 	}
 	return data, nil
 }

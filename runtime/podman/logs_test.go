@@ -3,7 +3,6 @@ package podman
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"os"
 	"path/filepath"
 	"testing"
@@ -102,23 +101,4 @@ func TestLogReaderRotation(t *testing.T) {
 		}
 		return os.Rename(path+".new", path)
 	}, "one\ntwo\nthree\n")
-}
-
-func TestDemultiplex(t *testing.T) {
-	frame := func(stream byte, text string) []byte {
-		header := []byte{stream, 0, 0, 0, 0, 0, 0, 0}
-		binary.BigEndian.PutUint32(header[4:], uint32(len(text)))
-		return append(header, text...)
-	}
-	var in, stdout, stderr bytes.Buffer
-	for _, f := range [][]byte{frame(1, "a"), frame(2, "b"), frame(1, ""), frame(0, "c")} {
-		in.Write(f)
-	}
-	if err := demultiplex(&in, &stdout, &stderr); err != nil || stdout.String() != "ac" || stderr.String() != "b" {
-		t.Errorf("%q, %q, %v", stdout.String(), stderr.String(), err)
-	}
-	in.Write(frame(3, "broken"))
-	if err := demultiplex(&in, &stdout, &stderr); err == nil {
-		t.Error("an error frame is no error")
-	}
 }

@@ -202,6 +202,10 @@ func containerState(c entities.ListContainer) runtime.Container {
 		Created: c.Created,
 		Started: atSecond(c.StartedAt),
 	}
+	// `podman attach` and `podman init` prepare one that has ended for another run, and forget its exit code.
+	if out.State == runtime.Created && c.StartedAt > 0 && c.ExitedAt > 0 {
+		out.State, c.ExitCode = runtime.Exited, cmp.Or(c.ExitCode, int32(lost))
+	}
 	switch out.State {
 	case runtime.Running:
 		out.PID, out.Paused = c.Pid, c.State == define.ContainerStatePaused.String()

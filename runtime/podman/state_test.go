@@ -42,6 +42,14 @@ func TestLostContainerHasFailed(t *testing.T) {
 	}
 }
 
+// Else the agent would try to start it, for ever.
+func TestContainerThatWasPreparedAgainHasEnded(t *testing.T) {
+	got := containerState(entities.ListContainer{State: "created", StartedAt: 1000, ExitedAt: 1010})
+	if got.State != runtime.Exited || got.ExitCode != 137 {
+		t.Errorf("it is %+v", got)
+	}
+}
+
 // Since 5.0 a container that ran at a power loss counts as ended, and cannot be inspected if its layer was lost then.
 // That must not hide every pod of the machine.
 func TestListWithAContainerThatCannotBeInspected(t *testing.T) {

@@ -217,12 +217,43 @@ func testAttach(t *testing.T, f *fixture) {
 	_, err := io.WriteString(in, "hello\n")
 	f.must("write", err)
 	f.poll("output arrives", func() bool { return stdout.String() == "hello\n" })
+	// The first two writes are the keys with which Podman's own attach leaves.
+	rest := []string{"\x10", "\x11", strings.Repeat("0123456789", 20_000)}
+	for _, text := range rest {
+		_, err = io.WriteString(in, text)
+		f.must("write", err)
+	}
+	f.poll("all output arrives", func() bool { return stdout.String() == "hello\n"+strings.Join(rest, "") })
 	in.Close()
 	select {
 	case err := <-done:
 		f.must("attach", err)
 	case <-time.After(waitTime):
 		t.Fatal("attach does not end with the container")
+	}
+	if c := f.until(s, id, runtime.Exited); c.ExitCode != 0 {
+		t.Errorf("container is %+v", c)
+	}
+}
+
+// testAttachAtTheEnd: an attach that comes as a container ends leaves its exit code.
+func testAttachAtTheEnd(t *testing.T, f *fixture) {
+	s := f.sandbox("pod")
+	spec := f.spec("a", "cat")
+	spec.Stdin, spec.StdinOnce = true, true
+	id := f.start(s, spec)
+	ctx, leave := context.WithCancel(f.ctx)
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer leave()
+	for range 40 { // the first one ends the input
+		clients.Go(func() { _ = f.rt.Attach(ctx, id, runtime.Streams{Stdin: strings.NewReader("")}) }) // it may be too late
+		time.Sleep(2 * time.Millisecond)
+	}
+	f.until(s, id, runtime.Exited)
+	late := time.AfterFunc(waitTime, leave)
+	if clients.Wait(); !late.Stop() {
+		t.Error("an attach has outlasted the container")
 	}
 	if c := f.until(s, id, runtime.Exited); c.ExitCode != 0 {
 		t.Errorf("container is %+v", c)

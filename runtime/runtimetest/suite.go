@@ -60,6 +60,7 @@ func Run(t *testing.T, s Subject) {
 		"Attach":           testAttach,
 		"AttachAgain":      testAttachAgain,
 		"AttachOnce":       testAttachOnce,
+		"AttachAtTheEnd":   testAttachAtTheEnd,
 		"Logs":             testLogs,
 		"LogsFollow":       testLogsFollow,
 		"LogsRotation":     testLogsRotation,
