@@ -239,7 +239,7 @@ mkdir pool; truncate -s 8G disk; mkfs.ext4 -q disk; mount -o loop disk pool; qui
 		{`rm data/first; exec 3>data/new; held rookery volumes restore ./data --from $(point) --yes
 exec 3>&-; wait $!; bound; cat data/first; test ! -e data/new`, "first"},
 		{`exec 3>>data/first; held rookery volumes move ./data --pool waits; echo last >&3; exec 3>&-; wait $!; bound
-cat data/first; quietly rookery pools remove waits h1 --yes; umount -l pool`, "first last"},
+cat data/first; quietly rookery volumes move ./data --pool default; quietly rookery pools remove waits h1 --yes; umount -l pool`, "first last"},
 	}
 	r.practise(func(r routine) { r.settle(false) })
 }

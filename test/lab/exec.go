@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 )
 
 // env is the environment of everything that runs in a host.
@@ -109,6 +110,7 @@ func (l *Lab) Command(ctx context.Context, host string, argv ...string) (*exec.C
 	enter := []string{"--target", strconv.Itoa(resp.PID), "--mount", "--uts", "--ipc", "--net", "--pid"}
 	cmd := exec.CommandContext(ctx, "nsenter", slices.Concat(enter, where, argv)...)
 	cmd.Env = append(l.env(host), "PWD="+wd)
+	cmd.WaitDelay = time.Minute // the end of ctx kills only nsenter, and its child keeps the pipes
 	return cmd, nil
 }
 
