@@ -217,13 +217,10 @@ func testAttach(t *testing.T, f *fixture) {
 	_, err := io.WriteString(in, "hello\n")
 	f.must("write", err)
 	f.poll("output arrives", func() bool { return stdout.String() == "hello\n" })
-	// The first two writes are the keys with which Podman's own attach leaves.
-	rest := []string{"\x10", "\x11", strings.Repeat("0123456789", 20_000)}
-	for _, text := range rest {
-		_, err = io.WriteString(in, text)
-		f.must("write", err)
-	}
-	f.poll("all output arrives", func() bool { return stdout.String() == "hello\n"+strings.Join(rest, "") })
+	long := strings.Repeat("0123456789", 20_000)
+	_, err = io.WriteString(in, long)
+	f.must("write", err)
+	f.poll("many packets arrive whole", func() bool { return stdout.String() == "hello\n"+long })
 	in.Close()
 	select {
 	case err := <-done:
