@@ -37,7 +37,8 @@ peer fails, "on" goes on without it after a few seconds, and "strict" waits unti
 copy is in sync again. It holds for all volumes that are used together.
 
 Turning it on restarts the containers that have these volumes. The command waits until
-the change is in force and a copy is in sync. Without a mode it shows the state.
+the change is in force and a copy is in sync. From "strict" to "on" it waits for no
+copy. Without a mode it shows the state.
 ` + claimNames,
 		Example: `  rookery volumes synchronous shop/data on
   rookery volumes synchronous ./data off
@@ -125,10 +126,11 @@ func (s synchronySwitch) set(ctx context.Context, v inventory.Volume, wanted lif
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
+	relaxes := v.Synchronous == string(lifecycle.Strict) && wanted == lifecycle.Synchronous // so as not to wait for a copy
 	for said := map[string]bool{}; ; {
 		now, err := s.find(ctx) // a peer may be restarting
 		if err == nil {
-			if v = now; awaitedSynchrony(v, wanted) == "" {
+			if v = now; awaitedSynchrony(v, wanted) == "" || relaxes && v.Synchronous == string(wanted) {
 				return v, nil
 			}
 		}

@@ -50,6 +50,7 @@ func TestSwitchSynchrony(t *testing.T) {
 		"a folder is open": {"true", "copy, held, held, held, true mirror", false, "true", "restarted.\n! vim has it\n  \nshop/data is synchronous"},
 		"on, alone":        {"true", ", true", false, "true", "no copy is in sync: only h1 has its latest writes"},
 		"strict":           {"strict", "true mirror, true mirror, strict mirror", false, "strict", "is strictly synchronous: a failover"},
+		"relaxed":          {"true", "strict copy, strict copy, true copy stuck", false, "true", "is synchronous, but no copy is in sync: only h1"},
 		"strict, alone":    {"strict", "", false, "", "has no peer for a copy"},
 		"off":              {"", "true mirror, true mirror, copy", true, "false", "is asynchronous"},
 		"off, in vain":     {"", "true mirror grouped", false, "false", "is synchronous, as shop/log asks"},
