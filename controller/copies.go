@@ -39,7 +39,9 @@ const absent = 10 * time.Minute
 func VolumePeers(nodes []*corev1.Node, members map[string]Member, settled bool, now time.Time) map[string]lifecycle.Peer {
 	peers := map[string]lifecycle.Peer{}
 	for name, m := range members {
-		peers[name] = lifecycle.Peer{Alive: m.Liveness == Alive, Witness: m.Witness, Yielding: m.Yielding, Awaited: m.Awaited}
+		peers[name] = lifecycle.Peer{
+			Alive: m.Liveness == Alive, Witness: m.Witness, Yielding: m.Yielding, Restarting: m.Restarting, Awaited: m.Awaited,
+		}
 	}
 	for _, n := range nodes {
 		m, member := members[n.Name]

@@ -103,14 +103,24 @@ func TestWritesGoOnWithoutTheMirror(t *testing.T) {
 				time.Sleep(time.Minute)
 				waitedAtMost(s, withoutMirror)
 				primary.CheckStatus()
-				if name != "poweroff" { // that one is expected back
-					awaitMirror(primary, time.Second)
-				}
+				awaitMirror(primary, time.Second)
 				mirror.Repair()
 				s.AwaitProtected()
 			})
 		})
 	}
+}
+
+// A large volume takes long to copy. The third peer stands for that by taking nothing.
+func TestAMirrorThatIsBackCatchesUpFirst(t *testing.T) {
+	Run(t, 3, func(s *Site) {
+		primary, mirror := withMirror(s)
+		s.Others(primary)[1-slices.Index(s.Others(primary), mirror)].BreakPool()
+		mirror.CutPower()
+		time.Sleep(30 * time.Second)
+		mirror.Start()
+		s.Must(is(awaitMirror(primary, 15*time.Second), mirror))
+	})
 }
 
 // While no other peer takes a copy, a volume goes on alone or waits, as its claim asks, and `status` says which.

@@ -41,7 +41,7 @@ func Place(v *View) []Action {
 				return !g.inSync(peer) || !p.Peers[peer].Absent && !p.replaceable(g, peer)
 			})...)
 		}
-		want = p.withCramped(g, want)
+		want = p.withRivals(g, p.withCramped(g, want))
 		// The target of a move stays listed as one more copy, so that the records say when it has caught up.
 		for _, r := range g {
 			if target, member := p.Peers[r.Target]; member && !target.Dead && r.Target != r.Primary() &&

@@ -168,11 +168,11 @@ func (r *Record) hasAcknowledged(p Position) (has bool) {
 	return has
 }
 
-// replaceable tells whether a synchronous group gets another copy at once for that of a peer that is dead or refuses
-// it: until it has one, it acknowledges writes alone or not at all. In place of a dead peer one is tried that has lacked room.
+// replaceable tells whether a synchronous group gets another copy at once for that of a peer that is dead, shut down
+// or refuses it: until it has one, it acknowledges writes alone or not at all. For a dead peer, one that has lacked room is tried.
 func (p *planner) replaceable(g group, peer string) bool {
-	dead, stopped := p.Peers[peer].Dead, g.any(func(r *Record) bool { return slices.Contains(r.Stopped, peer) })
-	if g.synchrony() == "" || stopped || !dead && (!g.refusedBy(peer) || g.inSync(peer)) {
+	dead := p.Peers[peer].Dead && !p.Peers[peer].Restarting
+	if g.synchrony() == "" || !dead && (!g.refusedBy(peer) || g.inSync(peer)) {
 		return false
 	}
 	able := 0
@@ -181,6 +181,20 @@ func (p *planner) replaceable(g group, peer string) bool {
 		able += rank(other.Ready && name != g[0].Primary() && suits)
 	}
 	return able >= g.wanted()
+}
+
+// withRivals keeps all copies of a synchronous group listed until a wanted one is in sync. A peer that was replaced may be
+// back and have caught up long before a whole copy is made.
+func (p *planner) withRivals(g group, want []string) []string {
+	if g.synchrony() == "" || slices.ContainsFunc(want, g.inSync) {
+		return want
+	}
+	for _, name := range g.copies() {
+		if peer, member := p.Peers[name]; member && !peer.Absent && !slices.Contains(want, name) {
+			want = append(want, name)
+		}
+	}
+	return want
 }
 
 // refusedBy tells whether a group is synchronous, and cannot be sent to a peer.

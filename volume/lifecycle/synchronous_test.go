@@ -144,35 +144,41 @@ func TestAFailoverReplaysFirst(t *testing.T) {
 	}
 }
 
-func TestADeadMirrorIsReplacedAtOnce(t *testing.T) {
-	v := journaled(Mirror{})
-	v.Peers["h2"], v.Room = Peer{Dead: true}, map[string]int64{}
-	for _, want := range [][]string{{"h3", "h2"}, {"h3"}} { // it may take over until the other can
-		for i, a := range Place(v) {
-			v.Records[i] = a.Records[0]
-		}
-		if r := v.Records[1]; !slices.Equal(r.Copies, want) || len(Place(v)) > 0 {
-			t.Fatalf("the copies are on %v, and then it does %+v", r.Copies, Place(v))
-		}
-		records(func(r *Record) { r.InSync = r.Copies })(v)
+func TestWhoReplacesAMirror(t *testing.T) {
+	type step struct {
+		h2           Peer
+		inSync, want string
 	}
-}
-
-func TestAPeerThatWasFullIsTriedInPlaceOfADeadMirror(t *testing.T) {
-	v := journaled(Mirror{})
-	v.Peers["h2"], v.Room = Peer{Dead: true}, map[string]int64{}
-	records(func(r *Record) { r.InSync, r.Mirrors, r.Cramped = nil, nil, []string{"h3"} })(v)
-	for _, step := range []struct {
-		h2   Peer
-		want []string
-	}{{Peer{Dead: true}, []string{"h3"}}, {Peer{Alive: true, Ready: true}, []string{"h2", "h3"}}} {
-		v.Peers["h2"] = step.h2
-		for i, a := range Place(v) {
-			v.Records[i] = a.Records[0]
-		}
-		if r := v.Records[1]; !slices.Equal(r.Copies, step.want) || len(Place(v)) > 0 {
-			t.Fatalf("the copies are on %v, and then it does %+v", r.Copies, Place(v))
-		}
+	dead, back := Peer{Dead: true}, Peer{Alive: true, Ready: true}
+	for name, tt := range map[string]struct {
+		change func(*Record)
+		steps  []step
+	}{
+		"it may take over until the other can": {nil, []step{{dead, "h2", "h2 h3"}, {dead, "h2 h3", "h3"}}},
+		"it is back before the other is ready": {nil, []step{{dead, "", "h2 h3"}, {back, "", "h2 h3"}, {back, "h2", "h2"}}},
+		"it is back too late":                  {nil, []step{{dead, "", "h2 h3"}, {back, "h3", "h3"}}},
+		"it stays away":                        {nil, []step{{dead, "", "h2 h3"}, {Peer{Dead: true, Absent: true}, "", "h3"}}},
+		"it was shut down":                     {func(r *Record) { r.Stopped = []string{"h2"} }, []step{{dead, "", "h2 h3"}}},
+		"its daemon restarts":                  {nil, []step{{Peer{Dead: true, Restarting: true}, "", "h2"}}},
+		"the other has lacked room": {func(r *Record) { r.Cramped = []string{"h3"} },
+			[]step{{dead, "", "h2 h3"}, {back, "", "h2 h3"}, {back, "h2", "h2"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := journaled(Mirror{})
+			if v.Room = map[string]int64{}; tt.change != nil {
+				records(tt.change)(v)
+			}
+			for _, step := range tt.steps {
+				v.Peers["h2"] = step.h2
+				records(func(r *Record) { r.InSync = strings.Fields(step.inSync) })(v)
+				for i, a := range Place(v) {
+					v.Records[i] = a.Records[0]
+				}
+				if r := v.Records[1]; !sameSet(r.Copies, strings.Fields(step.want)) || len(Place(v)) > 0 {
+					t.Fatalf("%+v: the copies are on %v, and then it does %+v", step, r.Copies, Place(v))
+				}
+			}
+		})
 	}
 }
 

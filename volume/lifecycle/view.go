@@ -58,6 +58,8 @@ type Peer struct {
 	Cordoned bool // it takes no new ones
 	Absent   bool // it has not been ready for so long that its copies are given to others
 	Yielding bool // it counts as dead although it runs, and lets its lease expire
+	// Restarting: only its daemon is away, and has said that it comes back at once.
+	Restarting bool
 	// NoJournal: it is of a version without synchronous volumes.
 	NoJournal bool
 	Pools     Pools
