@@ -82,6 +82,10 @@ var exceptions = []struct{ step, before, line, as string }{
 }
 
 func isExcepted(step string, before view) bool {
+	// On purpose: with -p, Docker Compose's kill takes any name in silence. Here one without containers is an error.
+	if words := strings.Fields(step); words[0] == "kill" && len(words) > 1 && len(before.states(words[len(words)-1])) == 0 {
+		return true
+	}
 	for _, e := range exceptions {
 		if e.step != "" && regexp.MustCompile(e.step).MatchString(step) &&
 			regexp.MustCompile(e.before).MatchString(strings.Join(before, "\n")) {

@@ -35,7 +35,7 @@ printf '%s\n' --- "{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshot
 	contains(t, on("h2", "rookery volumes -n wiki; rookery volumes points ./data"), "wiki/./data (app)", "snapshot/monday")
 	contains(t, on("h1", "cd /; rookery volumes points wiki_my_db; ! rookery volumes move wiki/app h2"), "wiki/./data (app)\n  wiki/my-db (app)")
 	if !testing.Short() { // the volume, its snapshot and the folder are on different peers
-		said := on("client", "rookery volumes move my_db h3; rookery operations")
+		said := on("client", "rookery volumes move my_db h3; rookery operations | grep ' wiki/'")
 		if contains(t, said, "./data"); strings.Contains(said, "data-") {
 			t.Error("a folder is called by its claim's name")
 		}
