@@ -216,6 +216,23 @@ func TestRestoreKeepsAnUnchangedVolumeWithItsGroup(t *testing.T) {
 	}
 }
 
+// The copy's peer has to keep the same as the primary, or the two get different IDs.
+func TestRestoreLeavesOutAVolumeThatWasRestoredBefore(t *testing.T) {
+	v := pair("h2")
+	for i, back := range []string{"data-a", "log-b"} {
+		r := v.Records[i]
+		v.Records[i] = r.Promoted(Promotion{Copies: r.Copies, Epoch: Epoch{
+			Number: 2, Primary: "h1", Source: "snapshot-of-" + r.Name, From: Position{Snapshot: back}, Replaced: v.Local[r.Name].Head,
+		}})
+	}
+	l := v.Local["log"]
+	l.Head.Epoch = 2
+	v.Local["log"] = l
+	if a := only(t, Plan(v), Salvage); !slices.Equal(a.Volumes, []string{"data"}) || a.Kept == nil || a.Kept.Reason != Replaced {
+		t.Errorf("it does %+v", a)
+	}
+}
+
 // Twice the group goes back to the same snapshots, and then only its data is written to. A third restore keeps that.
 func TestRepeatedRestoreKeepsWhatItReplaces(t *testing.T) {
 	v := pair("h1")

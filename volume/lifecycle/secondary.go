@@ -96,7 +96,11 @@ func (p *planner) leave(g group) bool {
 		return true
 	}
 	g = g.only(func(r *Record) bool { return !r.Frozen && p.Local[r.Name].Head.Snapshot != "" })
-	replaced := func(r *Record) bool { is, _ := r.replaced(p.Local[r.Name].Head); return is }
+	replaced := func(r *Record) bool {
+		head := p.Local[r.Name].Head
+		is, _ := r.replaced(head)
+		return is && (r.RestoredSince(head.Epoch) || !r.Descends(head)) // else it is only unchanged since an earlier restore
+	}
 	if g.all(func(r *Record) bool { return replaced(r) || r.Descends(p.Local[r.Name].Head) }) {
 		g = g.only(replaced) // as the primary does, so that a restore of a part is kept under one ID
 	}
