@@ -69,7 +69,7 @@ func randomStep(random *rand.Rand) string {
 	)), " ")
 }
 
-// exceptions are all that walks do not compare. Seeded walks take no step that matches step while the containers match
+// exceptions, with the one in [isExcepted], are all that walks do not compare. Seeded walks take no step that matches step while the containers match
 // before. What matches line is replaced by as, in the containers of both sides.
 var exceptions = []struct{ step, before, line, as string }{
 	// On purpose: any signal makes Docker unpause a container. Here a reload by a cron job leaves it paused.
@@ -81,9 +81,12 @@ var exceptions = []struct{ step, before, line, as string }{
 	{step: `^rm -f( -v)?( web)?$`, before: `(?s)web-\S+ \S+ (exited|created).*web-\S+ \S+ (running|paused)`},
 }
 
-func isExcepted(step string, before view) bool {
-	// On purpose: with -p, Docker Compose's kill takes any name in silence. Here one without containers is an error.
-	if words := strings.Fields(step); words[0] == "kill" && len(words) > 1 && len(before.states(words[len(words)-1])) == 0 {
+func isExcepted(step string, before view, made edits) bool {
+	// On purpose: Docker Compose's scale recreates an edited service without its anonymous volumes. Here they stay.
+	current := fmt.Sprintf(" c%de%d:", made["command web"], made["environment web"])
+	if strings.HasPrefix(step, "scale") && slices.ContainsFunc(before, func(line string) bool {
+		return strings.HasPrefix(line, "web-") && !strings.Contains(line, current)
+	}) {
 		return true
 	}
 	for _, e := range exceptions {

@@ -31,7 +31,7 @@ func attachCommand(s *session) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("--detach-keys: %w", err)
 		}
-		_, project, err := s.find(c.Context(), args)
+		_, project, err := s.findEach(c.Context(), args)
 		if err != nil {
 			return err
 		}

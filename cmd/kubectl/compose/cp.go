@@ -28,7 +28,7 @@ func cpCommand(s *session) *cobra.Command {
 		if (from == "") == (to == "") {
 			return errors.New("one of the two must be SERVICE:PATH, and the other a path on this machine")
 		}
-		_, project, err := s.find(c.Context(), []string{from + to})
+		_, project, err := s.findEach(c.Context(), []string{from + to})
 		if err != nil {
 			return err
 		}

@@ -111,11 +111,10 @@ func killCommand(s *session) *cobra.Command {
 		Example: "  rookery compose kill -s HUP proxy",
 		Long:    "A container that ends by the signal stays ended, whatever its restart policy.",
 		RunE: func(c *cobra.Command, args []string) error {
-			find := s.find
-			if strings.HasSuffix(strings.ToUpper(signal), "HUP") { // by which programs read their files again
-				find = s.findToRestart
+			model, project, err := s.find(c.Context(), args)
+			if err == nil && strings.HasSuffix(strings.ToUpper(signal), "HUP") { // by which programs read their files again
+				err = showEdits(c.Context(), project, model, args)
 			}
-			model, project, err := find(c.Context(), args)
 			if err != nil {
 				return err
 			}

@@ -33,7 +33,7 @@ type engine struct {
 
 // engine is [session.find] for the verbs that are clients of Docker's API.
 func (s *session) engine(ctx context.Context, services []string) (engine, error) {
-	_, project, err := s.find(ctx, services)
+	_, project, err := s.findEach(ctx, services)
 	if err != nil {
 		return engine{}, err
 	}

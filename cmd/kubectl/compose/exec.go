@@ -34,7 +34,7 @@ func execCommand(s *session) *cobra.Command {
 	f.IntVar(&index, "index", 0, "the `number` of the replica")
 	missingFlags(f, "give the service privileged: true, or use `rookery debug`", "privileged")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		model, project, err := s.find(c.Context(), args[:1])
+		model, project, err := s.findEach(c.Context(), args[:1])
 		if err != nil {
 			return err
 		}

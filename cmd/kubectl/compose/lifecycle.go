@@ -40,7 +40,7 @@ func waitCommand(s *session) *cobra.Command {
 		Use: "wait [SERVICE...]", Short: "Wait until containers have ended", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose wait tests", Long: "It exits with the code of the last one.",
 		RunE: func(c *cobra.Command, args []string) error {
-			model, project, err := s.find(c.Context(), args)
+			model, project, err := s.findEach(c.Context(), args)
 			if err != nil {
 				return err
 			}
@@ -103,7 +103,7 @@ func volumesCommand(s *session) *cobra.Command {
 		Use: "volumes [SERVICE...]", Short: "List the named volumes", Args: cobra.ArbitraryArgs, Example: "  rookery compose volumes",
 		Long: "'rookery volumes -n PROJECT' says where each is, and how large.",
 		RunE: func(c *cobra.Command, args []string) error {
-			_, project, err := s.find(c.Context(), args)
+			_, project, err := s.findEach(c.Context(), args)
 			if err != nil {
 				return err
 			}

@@ -169,7 +169,7 @@ func portCommand(s *session) *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("%q is not a port: say its number, and --protocol udp if it is one of UDP", args[1])
 		}
-		_, project, err := s.find(c.Context(), args[:1])
+		_, project, err := s.findEach(c.Context(), args[:1])
 		if err != nil {
 			return err
 		}

@@ -145,9 +145,22 @@ func (s *session) loadAndOpen(ctx context.Context, services []string) (*types.Pr
 	return model, project, err
 }
 
-// find is for the verbs that need only the project's name. As in Docker Compose, -p without -f reads no file, and the
-// model is then nil. It is an error if there is no such service.
+// absentService is the error of a name that the cluster does not know, when no file is read. It may have been removed.
+type absentService struct{ error }
+
+// find is [session.findEach], but only warns of an absent service. As in Docker Compose, one can be stopped twice.
 func (s *session) find(ctx context.Context, services []string) (*types.Project, *deploy.Project, error) {
+	model, project, err := s.findEach(ctx, services)
+	if errors.As(err, new(absentService)) {
+		s.report().line("Warning: " + err.Error())
+		err = nil
+	}
+	return model, project, err
+}
+
+// findEach is for the verbs that need only the project's name. As in Docker Compose, -p without -f reads no file, and the
+// model is then nil. It is an error if there is no such service.
+func (s *session) findEach(ctx context.Context, services []string) (*types.Project, *deploy.Project, error) {
 	name := s.files.Name
 	if name == "" || len(s.files.Files) > 0 {
 		s.files.NoEnvFiles = true
@@ -165,19 +178,25 @@ func (s *session) find(ctx context.Context, services []string) (*types.Project, 
 	}
 	known, err := project.Services(ctx)
 	if i := slices.IndexFunc(services, func(name string) bool { return !slices.Contains(known, name) }); err == nil && i >= 0 {
-		err = fmt.Errorf("no such service: %s; project %s has %s", services[i], name, cmp.Or(strings.Join(known, ", "), "none"))
+		has := cmp.Or(strings.Join(known, ", "), "none")
+		err = absentService{fmt.Errorf("no such service: %s; project %s has %s", services[i], name, has)}
 	}
 	return nil, project, err
 }
 
-// findToRestart is [session.find] for the verbs that Docker's users run after they have edited a mounted file.
+// findToRestart is [session.findEach] with [showEdits].
 func (s *session) findToRestart(ctx context.Context, services []string) (*types.Project, *deploy.Project, error) {
-	model, project, err := s.find(ctx, services)
+	model, project, err := s.findEach(ctx, services)
 	if err == nil {
-		err = project.WarnOfEdits(ctx, model, services)
-		project.FlushFiles(ctx)
+		err = showEdits(ctx, project, model, services)
 	}
 	return model, project, err
+}
+
+// showEdits is for the verbs that Docker's users run after they have edited a mounted file.
+func showEdits(ctx context.Context, project *deploy.Project, model *types.Project, services []string) error {
+	defer project.FlushFiles(ctx)
+	return project.WarnOfEdits(ctx, model, services)
 }
 
 func (s *session) open(ctx context.Context, name string) (*deploy.Project, error) {
