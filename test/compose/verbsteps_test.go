@@ -69,42 +69,49 @@ func randomStep(random *rand.Rand) string {
 	)), " ")
 }
 
-// exceptions, with the one in [isExcepted], are all that walks do not compare. Seeded walks take no step that matches step while the containers match
-// before. What matches line is replaced by as, in the containers of both sides.
-var exceptions = []struct{ step, before, line, as string }{
+// exceptions are the steps that seeded walks do not take while the containers match before. Beside them, only what
+// [walkStep.dropsVolumes] names is not compared.
+var exceptions = []struct{ step, before string }{
 	// On purpose: any signal makes Docker unpause a container. Here a reload by a cron job leaves it paused.
 	{step: `^kill -s`, before: ` paused `},
 	// On purpose: Docker Compose's create tries to start a paused container, and fails. Here it starts nothing.
 	{step: `^create`, before: ` paused `},
+	// Both fail at the paused container. What else they have done by then depends on the order of their work.
+	{step: `^(up|start|scale)`, before: ` paused `},
 	// Inherent: a Deployment has no gaps, so rm leaves a stopped replica while another one runs.
 	{step: `^rm -f( -v)?( web)?$`, before: `(?s)web-\S+ \S+ (running|paused).*web-\S+ \S+ (exited|created)`},
 	{step: `^rm -f( -v)?( web)?$`, before: `(?s)web-\S+ \S+ (exited|created).*web-\S+ \S+ (running|paused)`},
+	// A known difference: Docker Compose then restarts api, which depends on it with `restart: true`. Here api is recreated.
+	{step: `^edit \w+ db$`},
 }
 
-func isExcepted(step string, before view, made edits) bool {
-	// On purpose: Docker Compose's scale recreates an edited service without its anonymous volumes. Here they stay.
-	current := fmt.Sprintf(" c%de%d:", made["command web"], made["environment web"])
-	if strings.HasPrefix(step, "scale") && slices.ContainsFunc(before, func(line string) bool {
-		return strings.HasPrefix(line, "web-") && !strings.Contains(line, current)
-	}) {
-		return true
-	}
+func isExcepted(step string, before view) bool {
 	for _, e := range exceptions {
-		if e.step != "" && regexp.MustCompile(e.step).MatchString(step) &&
-			regexp.MustCompile(e.before).MatchString(strings.Join(before, "\n")) {
+		if regexp.MustCompile(e.step).MatchString(step) && regexp.MustCompile(e.before).MatchString(strings.Join(before, "\n")) {
 			return true
 		}
 	}
 	return false
 }
 
-// compared returns the view without what the exceptions hide.
-func (v view) compared() (lines view) {
+// dropsVolumes tells whether Docker leaves web's anonymous volumes behind in a step. Here they come back, on purpose: after
+// a removal without -v, and when scale recreates an edited service.
+func (s walkStep) dropsVolumes(before view) bool {
+	first := func(v view) string {
+		if i := slices.IndexFunc(v, func(line string) bool { return strings.HasPrefix(line, "web-1 ") }); i >= 0 {
+			return strings.Fields(v[i])[1]
+		}
+		return ""
+	}
+	was, is := first(before), first(s.after)
+	return was != "" && was != is && (is == "" && !strings.Contains(s.line, " -v") || strings.HasPrefix(s.line, "scale"))
+}
+
+// withoutVolumes returns the view without the runs that web has counted in its anonymous volumes.
+func (v view) withoutVolumes() (lines view) {
 	for _, line := range v {
-		for _, e := range exceptions {
-			for before := ""; e.line != "" && line != before; {
-				before, line = line, regexp.MustCompile(e.line).ReplaceAllString(line, e.as)
-			}
+		if strings.HasPrefix(line, "web-") {
+			line = regexp.MustCompile(`/\d+`).ReplaceAllString(line, "")
 		}
 		lines = append(lines, line)
 	}

@@ -163,7 +163,7 @@ func newWalker(t *testing.T, in *lab.Lab, name string, command ...string) *walke
 // wander leads until so many steps are taken.
 func (w *walker) wander(random *rand.Rand, steps int) {
 	for w.lead("up -d"); len(w.taken) < steps; {
-		if line := randomStep(random); !isExcepted(line, w.taken[len(w.taken)-1].after, w.edits) {
+		if line := randomStep(random); !isExcepted(line, w.taken[len(w.taken)-1].after) {
 			w.lead(line)
 		}
 	}
@@ -190,13 +190,18 @@ func (w *walker) lead(line string) {
 // follow takes the steps of a transcript, and fails at the first that ends otherwise.
 func (w *walker) follow(walk []walkStep) {
 	var lines []string
+	before, compared := view{}, func(v view) view { return v }
 	for _, want := range walk {
+		if want.dropsVolumes(before) {
+			compared = view.withoutVolumes
+		}
+		before = want.after
 		lines = append(lines, want.line)
 		result, said := w.take(want.line)
-		got, after := w.look().compared(), want.after.compared()
+		got, after := compared(w.look()), compared(want.after)
 		for end := time.Now().Add(20 * time.Second); !slices.Equal(got, after) && time.Now().Before(end); {
 			time.Sleep(200 * time.Millisecond)
-			got = w.look().compared()
+			got = compared(w.look())
 		}
 		if result != want.result || !slices.Equal(got, after) {
 			w.t.Fatalf("%s differs after: %s\n-Docker +now:\n%s\nThe last step has said:\n%s", w.name, strings.Join(lines, "; "),

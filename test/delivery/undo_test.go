@@ -445,7 +445,7 @@ volumes: {data: {}, logs: {}}
 	contains(t, cluster.Refused(t, "h1", up("second", "on")...), "go back to their last version", "quota")
 	a.has("first")
 	labtest.Eventually(t, labtest.Patience, func() error {
-		_, err := cluster.Run(t.Context(), "h1", "sh", "-c", "rookery status | grep 'blocked-project/.* was not started'")
+		_, err := cluster.Run(t.Context(), "h1", "sh", "-c", "rookery status | grep 'project blocked-project .* was not started'")
 		return err
 	})
 	cluster.Must(t, "h1", up("second", "off")...)
