@@ -28,7 +28,7 @@ echo $(($(tar -cf - --exclude-tag=.rookery-duplicate $D | wc -c) >> 20)) MiB`), 
 	s.fails("h1", "rookery reset --yes", "its disk is not mounted")
 	s.sh("h1", `mv $D/away/.rookery-volumes-* $D
 for size in 1G 64M 1M; do while fallocate -l $size $D/filler.$((n += 1)) 2>/dev/null; do :; done; done`)
-	s.fails("h1", "rookery down --folders", "no space left")
+	s.fails("h1", "rookery down --folders", "free 20MiB there")
 	labtest.HasData(t, s.sh("h1", "rm $D/filler.*; rookery down --folders; du -m --apparent-size $D/app/photos/*"), "20\t", "old")
 
 	s.must(s.Start(t.Context(), "h1"))
