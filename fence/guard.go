@@ -76,7 +76,7 @@ func Watch(ctx context.Context, m Machine, log *slog.Logger) error {
 		now := m.Uptime()
 		wake, expired := min(o.Until, now+readAgain), now >= o.Until
 		if expired {
-			if err := stop(m, o); err != nil {
+			if err := errors.Join(stop(m, o), undoLatePause(m, o)); err != nil {
 				log.Error("stop pods", "err", err)
 			}
 			if !stopped && len(o.Groups) > 0 {
@@ -98,6 +98,31 @@ func stop(m Machine, o Order) (err error) {
 	for _, group := range o.Groups {
 		err = errors.Join(err, unplug(m, o, group)) // first: its processes lead to its network
 		if o.Pausable[group] == "" || pauserOf(m).Pause(group) != nil {
+			_, unkilled := m.Kill(group)
+			err = errors.Join(err, unkilled)
+		}
+	}
+	return err
+}
+
+// undoLatePause ends the pause of groups that have left the order while they were being paused by an earlier one. Nobody
+// else would. With version 1 of control groups, a process that was killed meanwhile could then never end.
+func undoLatePause(m Machine, earlier Order) error {
+	if len(earlier.Pausable) == 0 {
+		return nil
+	}
+	o, err := m.Order()
+	if errors.Is(err, fs.ErrNotExist) {
+		o, err = Order{Until: earlier.Until}, nil
+	} else if err != nil {
+		return err
+	}
+	for group := range earlier.Pausable {
+		switch {
+		case o.Pausable[group] != "":
+		case m.Uptime() < o.Until:
+			err = errors.Join(err, pauserOf(m).Resume(group, o.Until))
+		default:
 			_, unkilled := m.Kill(group)
 			err = errors.Join(err, unkilled)
 		}

@@ -120,24 +120,24 @@ func (l *Lease) keepPaused(ctx context.Context) {
 	for first := true; first || backoff.Sleep(ctx, stopAgain); first = false {
 		l.mu.Lock()
 		l.pause.isolated = l.pause.isolated || first
-		isolated, groups := l.pause.isolated, slices.Sorted(maps.Keys(l.order.Pausable))
-		until, folders := l.order.Until, len(l.order.Folders)
+		isolated, o := l.pause.isolated, l.order
 		l.mu.Unlock()
 		if !isolated {
 			return
 		}
 		var err error
-		for _, group := range groups {
+		for _, group := range slices.Sorted(maps.Keys(o.Pausable)) {
 			err = errors.Join(err, pauserOf(l.cfg.Machine).Pause(group))
 		}
-		if guard, is := l.cfg.Machine.(Isolator); is && folders > 0 && told != until {
-			told = until
-			if err := guard.Isolate(until); err != nil {
+		err = errors.Join(err, undoLatePause(l.cfg.Machine, o))
+		if guard, is := l.cfg.Machine.(Isolator); is && len(o.Folders) > 0 && told != o.Until {
+			told = o.Until
+			if err := guard.Isolate(o.Until); err != nil {
 				l.cfg.Log.Warn("live folders take writes until the lease ends", "err", err)
 			}
 		}
-		if first && len(groups) > 0 {
-			l.cfg.Log.Warn("no other peer is heard: pods that must not run twice are paused", "pods", len(groups), "err", err)
+		if first && len(o.Pausable) > 0 {
+			l.cfg.Log.Warn("no other peer is heard: pods that must not run twice are paused", "pods", len(o.Pausable), "err", err)
 			l.cfg.Changed()
 		}
 	}

@@ -24,6 +24,8 @@ type site struct {
 	cut                                                     time.Time // zero: it hears the others
 	leaderless, replaced, ending, starting, recorded, older bool
 	states                                                  map[string]string
+	slow                                                    time.Duration // until a Pause takes effect
+	frozen                                                  bool          // the group of db, also when that is dead
 }
 
 func (s *site) with(change func()) error {
@@ -35,6 +37,9 @@ func (s *site) with(change func()) error {
 
 func (s *site) set(group, state string) error {
 	return s.with(func() {
+		if group == "db" {
+			s.frozen = state == "paused"
+		}
 		if s.states[group] != "dead" {
 			s.states[group] = state
 		}
@@ -42,9 +47,15 @@ func (s *site) set(group, state string) error {
 }
 
 func (s *site) Kill(group string) (int, error) { return 0, s.set(group, "dead") }
-func (s *site) Pause(group string) error       { return s.set(group, "paused") }
 func (s *site) End(context.Context) error      { return s.with(func() { s.recorded = false }) }
 func (s *site) Started() (is bool)             { s.with(func() { is = !s.starting }); return is }
+
+func (s *site) Pause(group string) error {
+	var slow time.Duration
+	s.with(func() { slow = s.slow })
+	time.Sleep(slow)
+	return s.set(group, "paused")
+}
 
 func (s *site) Begin(_ context.Context, long bool) (bool, error) {
 	return long && !s.older, s.with(func() { s.recorded = true })
@@ -112,6 +123,7 @@ func TestPause(t *testing.T) {
 		"a crash":                        "crash 1m paused,dead start ready 0.5s runs,dead",
 		"a shutdown with a lease":        "cut 2s end 0.5s runs,runs 10s dead,dead",
 		"a shutdown without one":         "cut 1m end 0.5s dead,dead",
+		"a pause that crosses the kill":  "cut 1m slow 1s replace end heal 3s dead,dead",
 		"a slow restart":                 "term 30s start 50s runs,runs recorded ready 1s ordinary elect 10s paused,dead",
 		"a restart that fails":           "term 89s runs,runs 2s paused,dead",
 		"a restart into a minority":      "term start elect ready 11s paused,dead recorded",
@@ -134,6 +146,7 @@ func play(t *testing.T, story string) {
 		"replace": func() { s.replaced = true },
 		"end":     func() { s.ending = true },
 		"ready":   func() { s.starting = false },
+		"slow":    func() { s.slow = time.Second },
 		"older":   func() { s.older = true },
 	}
 	for i, step := range strings.Fields(story) {
@@ -156,6 +169,9 @@ func play(t *testing.T, story string) {
 				have := s.states["db"] + "," + s.states["nas"]
 				if step != have && step != map[bool]string{true: "recorded", false: "ordinary"}[s.recorded] {
 					t.Errorf("step %d: %s, recorded %t; want %s", i, have, s.recorded, step)
+				}
+				if s.frozen && s.states["db"] == "dead" { // with version 1 of control groups it would never end
+					t.Errorf("step %d: what was killed is frozen", i)
 				}
 				if paused := l.Paused("shop/db", time.Now()); paused != (s.states["db"] == "paused") {
 					t.Errorf("step %d: %s, and Paused is %t", i, have, paused)
