@@ -77,6 +77,9 @@ func describePromotion(out io.Writer, plan promote.Plan, now time.Time) {
 	} else if plan.Lenient {
 		fmt.Fprintf(out, "But if %s ran on while it could not reach that copy, its writes since then are missing.\n", plan.Peer)
 	}
+	if better := plan.Better(); better != nil {
+		fmt.Fprintf(out, "The copy on %s is in sync, but that peer does not answer. Less is lost if you bring it back first.\n", better.Peer)
+	}
 	if !lossless && plan.Away && !plan.Removed {
 		fmt.Fprintf(out, "If %s returns with them, they are saved there as kept data.\n", plan.Peer)
 	}

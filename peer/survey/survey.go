@@ -357,6 +357,13 @@ func (s Survey) Costs(ctx context.Context, name string) (costs admin.Promotion, 
 		}
 	}
 	for _, r := range group {
+		for _, peer := range r.InSync {
+			is, member := t.Peers[peer]
+			if _, answered := heads[peer]; member && !answered &&
+				!slices.ContainsFunc(costs.Silent, func(c admin.VolumeCopy) bool { return c.Peer == peer }) {
+				costs.Silent = append(costs.Silent, admin.VolumeCopy{Peer: peer, Away: !is.Alive})
+			}
+		}
 		i := slices.IndexFunc(t.volumes, func(pv *v1.PersistentVolume) bool { return volume.Name(pv) == r.Name })
 		v := admin.PromotedVolume{Name: t.volumes[i].Name, Claim: r.Claim, Alias: alias.OfVolume(t.volumes[i])[r.Claim]}
 		for peer, has := range heads {

@@ -160,7 +160,7 @@ func (s *shop) loseBoth(first, second string) {
 	labtest.Eventually(s.t, labtest.Patience, func() error {
 		all, err := shared.Volumes(s.t.Context(), s.third, "shop")
 		if err == nil && all[0].Peer == second { // after a time without a quorum, volumes wait for their primary
-			_, err = shared.Run(s.t.Context(), s.third, "rookery", "volumes", "promote", all[0].Claim, "--yes")
+			_, err = shared.Run(s.t.Context(), s.third, "rookery", "volumes", "promote", all[0].Claim, "--peer", first, "--yes")
 		}
 		return err
 	})

@@ -176,6 +176,8 @@ type Promotion struct {
 	Volumes  []PromotedVolume `json:"volumes"`
 	// Lenient: they are synchronous, but their peer goes on without a copy that it cannot reach, and may not have recorded that.
 	Lenient bool `json:"lenient,omitempty"`
+	// Silent are the copies that are in sync, but whose peers have not answered. Volumes lack them.
+	Silent []Copy `json:"silent,omitempty"`
 }
 
 // PromotedVolume is a volume with the copies that living peers have, the newest first.

@@ -57,7 +57,20 @@ func (p Promoter) Plan(ctx context.Context, namespace, claim, peer string) (Plan
 		return Plan{}, fmt.Errorf("look for copies: %w", err)
 	}
 	chosen, err := chooseCopies(costs, peer)
-	return Plan{costs, chosen}, err
+	plan := Plan{costs, chosen}
+	if better := plan.Better(); err == nil && peer == "" && better != nil && !better.Away {
+		return Plan{}, fmt.Errorf("the copy on %s is in sync, but that peer has not answered: try again in a moment. "+
+			"To go on from the outdated copy on %s, name that peer", better.Peer, chosen[0].Peer)
+	}
+	return plan, err
+}
+
+// Better returns a copy in sync whose peer has not answered, if an outdated one is chosen; else nil.
+func (p Plan) Better() *inventory.Copy {
+	if len(p.Silent) == 0 || !slices.ContainsFunc(p.Chosen, func(c inventory.Copy) bool { return c.Outdated }) {
+		return nil
+	}
+	return &p.Silent[max(slices.IndexFunc(p.Silent, func(c inventory.Copy) bool { return !c.Away }), 0)]
 }
 
 // chooseCopies picks a copy for each volume: those of one peer, which are of one moment, if a peer has them all.

@@ -70,6 +70,33 @@ func TestPromotion(t *testing.T) {
 	}
 }
 
+// silentPeer says that h2 has an outdated copy, and that h3 with the copy in sync has not answered.
+type silentPeer struct{ away bool }
+
+func (s silentPeer) Promotion(ctx context.Context, name string) (inventory.Promotion, error) {
+	costs, err := awayPeer{}.Promotion(ctx, name)
+	costs.Volumes[0].Copies[0].Outdated, costs.Silent = true, []inventory.Copy{{Peer: "h3", Away: s.away}}
+	return costs, err
+}
+
+func TestAnOutdatedCopyIsNotTakenInSilence(t *testing.T) {
+	found := volume.Found{Name: "pv", Peer: "h1"}
+	claim, err := found.Claim("shop", "db")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		away    bool
+		named   string
+		refused bool
+	}{{false, "", true}, {false, "h2", false}, {true, "", false}} {
+		p := Promoter{API: fake.NewSimpleClientset(claim, found.Volume(claim, nil)), Peers: silentPeer{tt.away}}
+		if plan, err := p.Plan(t.Context(), "shop", "db", tt.named); (err != nil) != tt.refused || err == nil && plan.Better().Peer != "h3" {
+			t.Errorf("%+v: %+v, %v", tt, plan, err)
+		}
+	}
+}
+
 func TestNoPromotionDuringARestore(t *testing.T) {
 	found := volume.Found{Name: "pv", Peer: "h1"}
 	claim, err := found.Claim("shop", "db")
