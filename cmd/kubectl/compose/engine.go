@@ -31,7 +31,7 @@ type engine struct {
 	services  []string // none: all
 }
 
-// engine is [session.find] for the verbs that are clients of Docker's API.
+// engine is [session.findEach] for the verbs that are clients of Docker's API.
 func (s *session) engine(ctx context.Context, services []string) (engine, error) {
 	_, project, err := s.findEach(ctx, services)
 	if err != nil {
