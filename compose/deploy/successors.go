@@ -111,6 +111,10 @@ func (s *succession) obstacle(ctx context.Context, c *change) (string, error) {
 	case len(s.site.Nodes) == 0 || c.planned.kind == kindDaemonSet: // which tolerates more than its template says
 		return "", nil
 	}
+	var err error
+	if s.site.ByClaim, err = successor.ByClaim(ctx, s.api, pod); err != nil && !apierrors.IsForbidden(err) {
+		return "", err
+	}
 	places, err := s.site.Places(pod)
 	if err != nil {
 		return fmt.Sprintf("%v. Make room, change its deploy.resources or deploy.placement, or see `rookery status`", err), nil

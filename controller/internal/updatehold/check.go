@@ -55,7 +55,11 @@ func (h *Holder) obstacle(ctx context.Context, w health.Workload, u *update, s *
 	case missing != "":
 		return holdFor(health.MissingObject, "%s", missing)
 	}
-	node, err := h.place(pod, u)
+	site := successor.Cached(h.Informers.Core().V1())
+	if site.ByClaim, err = successor.ByClaim(ctx, h.Admin, pod); err != nil {
+		return holdFor(health.MissingObject, "could not %v", err)
+	}
+	node, err := place(site, pod, u)
 	if err != nil {
 		return holdFor(health.Unschedulable, "%v", err)
 	}
@@ -90,8 +94,8 @@ func named(pod *corev1.Pod) *corev1.Pod {
 
 // place returns a node for the admitted first successor, if there is room for all of them once all the old pods have
 // gone. The error says what does not fit.
-func (c checker) place(pod *corev1.Pod, u *update) (first *corev1.Node, _ error) {
-	site := successor.Cached(c.Informers.Core().V1()).Without(u.leaving...)
+func place(site successor.Site, pod *corev1.Pod, u *update) (first *corev1.Node, _ error) {
+	site = site.Without(u.leaving...)
 	for i, next := range u.successors {
 		twin := *pod // the others differ only in their nodes and claims
 		if twin.Name = fmt.Sprint(pod.Name, i); i > 0 {

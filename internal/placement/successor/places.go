@@ -7,10 +7,12 @@ package successor
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/labels"
 	coreinformers "k8s.io/client-go/informers/core/v1"
 	corehelpers "k8s.io/component-helpers/scheduling/corev1"
@@ -21,6 +23,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/deviceclaims"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -35,6 +38,9 @@ type Site struct {
 	Pods []*corev1.Pod
 	// Volumes have to include those of the successor's bound claims.
 	Volumes []*corev1.PersistentVolume
+	// ByClaim are the extended resources that no Node has to advertise: see [ByClaim]. A pod that runs with such a
+	// resource says so itself.
+	ByClaim []corev1.ResourceName
 }
 
 // Cached returns the site as the caches of started informers have it.
@@ -48,7 +54,7 @@ func Cached(core coreinformers.Interface) (s Site) {
 // Places returns the sorted names of the nodes that could run a pod, or else an error that says why none could. A pod
 // with a nodeName is tried only there. Pods that it may preempt are not in its way.
 func (s Site) Places(pod *corev1.Pod) (places []string, _ error) {
-	nodes, judged, volumes := s.candidates(pod), certain(pod), s.volumesOf(pod)
+	nodes, judged, volumes := s.candidates(pod), s.certain(pod), s.volumesOf(pod)
 	site := placement.NewSite(s.Nodes, slices.DeleteFunc(slices.Clone(s.Pods), func(other *corev1.Pod) bool {
 		return preempts(pod, other)
 	}))
@@ -99,8 +105,13 @@ func foreign(pod *corev1.Pod) bool {
 
 // certain returns a copy of a pod without the demands that cannot be judged ahead: the pods that it wants beside it may
 // come with it, and only the scheduler allocates devices. A pod with a nodeName passes cordons.
-func certain(pod *corev1.Pod) *corev1.Pod {
+func (s Site) certain(pod *corev1.Pod) *corev1.Pod {
 	pod = pod.DeepCopy()
+	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		maps.DeleteFunc(c.Resources.Requests, func(name corev1.ResourceName, _ resource.Quantity) bool {
+			return slices.Contains(s.ByClaim, name) || deviceclaims.Backs(pod, name)
+		})
+	}
 	pod.Spec.ResourceClaims, pod.Status = nil, corev1.PodStatus{}
 	if pod.Spec.Affinity != nil {
 		pod.Spec.Affinity.PodAffinity = nil

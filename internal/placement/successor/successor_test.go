@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	resourcev1 "k8s.io/api/resource/v1"
 	"k8s.io/client-go/kubernetes/fake"
 	"sigs.k8s.io/yaml"
 
@@ -79,6 +80,33 @@ func TestPlaces(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// No Node advertises a resource that a DRA driver gives.
+func TestExtendedResources(t *testing.T) {
+	api := fake.NewSimpleClientset(parse[resourcev1.DeviceClass](`{metadata: {name: gpu}, spec: {extendedResourceName: a.com/gpu}}`))
+	node := parse[corev1.Node](`{metadata: {name: a}, status: {allocatable: {pods: 10}}}`)
+	for _, c := range []struct {
+		resource, status string
+		fits             bool
+	}{
+		{"a.com/gpu", "", true},
+		{"deviceclass.resource.kubernetes.io/gpu", "", true},
+		{"a.com/other", "", false},
+		{"a.com/other", "extendedResourceClaimStatus: {requestMappings: [{resourceName: a.com/other}]}", true},
+	} {
+		next := parse[corev1.Pod](`{spec: {containers: [{resources: {requests: {%s: 1}}}]}, status: {%s}}`, c.resource, c.status)
+		byClaim, err := ByClaim(t.Context(), api, next)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := (Site{Nodes: []*corev1.Node{node}, ByClaim: byClaim}).Places(next); (err == nil) != c.fits {
+			t.Errorf("%+v: %v", c, err)
+		}
+		if len(next.Spec.Containers[0].Resources.Requests) != 1 {
+			t.Errorf("%+v: the pod was changed", c)
 		}
 	}
 }
