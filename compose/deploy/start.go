@@ -27,6 +27,11 @@ func (p *Project) Start(ctx context.Context, scope Scope, wait Wait) error {
 		return err
 	}
 	services := servicesOf(chosen)
+	for _, service := range scope.Enabled {
+		if len(scope.Named) == 0 && s.running(service) == nil {
+			p.warn(servicePath(service), "has no container to start: `rookery compose up -d %s` makes one", service)
+		}
+	}
 	for _, u := range chosen {
 		services = slices.AppendSeq(services, maps.Keys(s.needs(u)))
 	}
