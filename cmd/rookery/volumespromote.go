@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -82,6 +83,10 @@ func describePromotion(out io.Writer, plan promote.Plan, now time.Time) {
 	}
 	if !lossless && plan.Away && !plan.Removed {
 		fmt.Fprintf(out, "If %s returns with them, they are saved there as kept data.\n", plan.Peer)
+	}
+	if len(plan.Unpaused) > 0 {
+		fmt.Fprintf(out, "If %s is still on, its programs can go on writing to %s, and the volume will lack that. End them first.\n",
+			plan.Peer, cli.Printable(strings.Join(plan.Unpaused, " and ")))
 	}
 	if plan.Unfenced {
 		warnOfNoLease(out, plan.Peer)

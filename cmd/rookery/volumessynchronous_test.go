@@ -127,3 +127,12 @@ func TestDescribePromotionOfASynchronousVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestAPromotionNamesFoldersThatStillTakeWrites(t *testing.T) {
+	var out strings.Builder
+	costs := inventory.Promotion{Peer: "h1", Unpaused: []string{"/srv/notes"}, Volumes: []inventory.PromotedVolume{{Claim: "shop/data"}}}
+	describePromotion(&out, promote.Plan{Promotion: costs, Chosen: volumeThatIs("copy").Copies}, time.Now())
+	if !strings.Contains(out.String(), "If h1 is still on, its programs can go on writing to /srv/notes") {
+		t.Error(out.String())
+	}
+}

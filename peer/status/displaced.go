@@ -121,7 +121,8 @@ func (in incident) noteCopies(a *application, pod *corev1.Pod) {
 		for next > 0 && r.History[next-1].Primary != in.peer.Name {
 			next--
 		}
-		if next == 0 || next == len(r.History) || slices.Contains(r.Stopped, in.peer.Name) || r.History[next].Lossless {
+		if next == 0 || next == len(r.History) || slices.Contains(r.Stopped, in.peer.Name) ||
+			r.History[next].Lossless || r.History[next].HandedOver {
 			continue
 		}
 		if from, err := volume.ParseSnapshot(r.History[next].From.Snapshot); err == nil { // else nothing is claimed

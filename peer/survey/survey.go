@@ -99,6 +99,8 @@ func (s Survey) recorded(ctx context.Context, list func(context.Context) ([]*v1.
 		t.volumes, t.Records = append(t.volumes, pv), append(t.Records, volume.RecordOf(pv, claim))
 		if claim != nil && alias.Of(claim).Source != "" {
 			t.called[alias.Of(claim).Key()], t.projects[claim.Namespace] = alias.Called(claim), true
+		}
+		if claim != nil {
 			t.folders[alias.Of(claim).Key()] = folder.StatusOf(claim)
 		}
 	}
@@ -291,6 +293,7 @@ func (s Survey) copies(ctx context.Context, t *site, pv *v1.PersistentVolume, r 
 	for _, peer := range r.Copies {
 		c := recordedCopy(r, peer)
 		c.Away = errors.Is(t.silent[peer], errAway)
+		c.Synchronous = c.Synchronous && (!r.Lenient() || t.silent[r.Primary()] == nil) // else it may write on alone
 		lag, known := t.inventories[r.Primary()].Lags[r.Name][peer]
 		i := -1
 		if !known && (errors.Is(t.silent[peer], copies.ErrNoInventory) || errors.Is(t.silent[r.Primary()], copies.ErrNoInventory)) {
@@ -340,7 +343,10 @@ func (s Survey) Costs(ctx context.Context, name string) (costs admin.Promotion, 
 		primary, member := t.Peers[r.Primary()]
 		costs.Away, costs.Removed = !primary.Alive, !member
 		costs.Unfenced = costs.Unfenced || (r.Wait || r.Pinned) && costs.Away
-		costs.Lenient = costs.Lenient || (r.Wait || r.Pinned) && r.Synchronous == lifecycle.Synchronous
+		costs.Lenient = costs.Lenient || r.Lenient()
+		if live := t.folders[r.Claim]; costs.Away && live.Peer == r.Primary() && slices.Contains(r.Stopped, live.Peer) {
+			costs.Unpaused = append(costs.Unpaused, live.Path)
+		}
 		if risk := risks[r.Name]; risk.Waits {
 			costs.Waits = risk.What
 		}

@@ -149,7 +149,9 @@ func (p *Peer) AddFolder(claim string) {
 	p.machine.AddFolder(folder.Entry{Namespace: namespace, Claim: claim, Path: path})
 	go func() {
 		for range time.Tick(writeEvery) {
-			if dir, err := p.machine.Folder(path); !errors.Is(err, machine.ErrWaits) {
+			if p.folderLeft.Load() {
+				return
+			} else if dir, err := p.machine.Folder(path); !errors.Is(err, machine.ErrWaits) {
 				s.Must(err)
 				err := s.records.write(writer{p.Name, "the program in " + path}, "host.log", []string{claim}, []*machine.Directory{dir}, nil)
 				if !dir.Journaled() { // else the mount may end while a sync waits

@@ -38,6 +38,8 @@ type Peer struct {
 	machine *machine.Machine
 	daemon  *daemon // nil: none runs
 	off     bool
+
+	folderLeft atomic.Bool // the user has ended the programs in its live folders
 }
 
 // daemon is one run of `rookery up`.

@@ -111,6 +111,32 @@ func TestWritesGoOnWithoutTheMirror(t *testing.T) {
 	}
 }
 
+func TestACutOffPrimarySaysThatItWaits(t *testing.T) {
+	Run(t, 3, func(s *Site) {
+		primary, _ := withMirror(s)
+		primary.Unplug()
+		primary.awaitProblem("acknowledges no write until")
+	})
+}
+
+// The peer that is shut down does not stay among the copies, so only the volume's history says that it has handed over.
+func TestAHandoverIsNotToldAsALoss(t *testing.T) {
+	Run(t, 3, func(s *Site) {
+		primary, mirror := withMirror(s)
+		primary.ShutDown()
+		time.Sleep(calm)
+		status, err := mirror.Status()
+		s.Must(err)
+		var told string
+		for _, p := range slices.Concat(status.Problems, status.Remarks) {
+			told += p.Story
+		}
+		if !strings.Contains(told, "db moved to") || strings.Contains(told, "lost") {
+			s.Fatalf("status says: %s", told)
+		}
+	})
+}
+
 // A large volume takes long to copy. The third peer stands for that by taking nothing.
 func TestAMirrorThatIsBackCatchesUpFirst(t *testing.T) {
 	Run(t, 3, func(s *Site) {

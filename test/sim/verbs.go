@@ -22,6 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
+	"github.com/rundigitalplatform/rookery/volume/promote"
 )
 
 // verb runs a command that changes something, and tells the story of it.
@@ -100,7 +101,16 @@ func (p *Peer) Promote(claim string) error {
 		p.site.records.acceptLoss(claim)
 	}
 	return p.verb("volumes promote "+claim, func(ctx context.Context, c *Client) error {
-		return c.Post(ctx, "namespaces/"+namespace+"/volumes/"+claim+"/promote", struct{}{}, nil)
+		var plan promote.Plan
+		route := "namespaces/" + namespace + "/volumes/" + claim + "/promote"
+		if err := c.Post(ctx, route, map[string]bool{"dryRun": true}, &plan); err != nil {
+			return err
+		}
+		if len(plan.Unpaused) > 0 {
+			p.site.Tell("%s: the user ends the programs in %s, as the command asks", plan.Peer, plan.Unpaused)
+			p.site.Peer(plan.Peer).folderLeft.Store(true)
+		}
+		return c.Post(ctx, route, struct{}{}, nil)
 	})
 }
 

@@ -178,6 +178,8 @@ type Promotion struct {
 	Lenient bool `json:"lenient,omitempty"`
 	// Silent are the copies that are in sync, but whose peers have not answered. Volumes lack them.
 	Silent []Copy `json:"silent,omitempty"`
+	// Unpaused are the paths of their live folders on their peer, whose daemon was stopped and has not paused them.
+	Unpaused []string `json:"unpaused,omitempty"`
 }
 
 // PromotedVolume is a volume with the copies that living peers have, the newest first.

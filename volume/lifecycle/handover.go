@@ -61,6 +61,7 @@ func (p *planner) handOver(g group, to string) bool {
 		return false
 	}
 	move := p.planned(g, to)
+	move.handedOver = true
 	move.event = Event{Reason: "Moved", Message: fmt.Sprintf("The volume has moved from %s to %s; no writes were lost",
 		p.Self, to)}
 	p.promote(g, move)
@@ -92,6 +93,8 @@ type promotion struct {
 	lossless bool     // see [Epoch]
 	legacy   bool     // the new one is of a version without epochs
 	event    Event
+
+	handedOver bool // see [Epoch]
 }
 
 // promote begins the next epoch of each volume of a group, by one write: see [State.Joint].
@@ -104,7 +107,8 @@ func (p *planner) promote(g group, how promotion) {
 		}
 		copies = with(copies, how.to, false)
 		next := Promotion{Copies: copies, Unwatched: how.legacy, Epoch: Epoch{
-			Number: max(r.Epoch().Number, how.from[i].Epoch) + 1, Primary: how.to, From: how.from[i], Lossless: how.lossless,
+			Number: max(r.Epoch().Number, how.from[i].Epoch) + 1, Primary: how.to, From: how.from[i],
+			Lossless: how.lossless, HandedOver: how.handedOver,
 		}}
 		if how.sources != nil {
 			next.Epoch.Source = how.sources[i]

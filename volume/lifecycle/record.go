@@ -27,6 +27,8 @@ type Epoch struct {
 	Replaced Position `json:"replaced,omitzero"`
 	// Lossless: it began with every write that the epoch before has acknowledged, from the journal of a mirror.
 	Lossless bool `json:"lossless,omitempty"`
+	// HandedOver: the primary before has begun it, with all that was written. That is for people, and decides nothing.
+	HandedOver bool `json:"handedOver,omitempty"`
 }
 
 // historyLength is how many epochs are remembered. A copy that is older counts as diverged, and is kept.

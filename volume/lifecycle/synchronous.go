@@ -40,6 +40,10 @@ type Mirror struct {
 	Stalled bool
 }
 
+// Lenient tells whether the primary of a synchronous volume goes on without a copy that it cannot reach, and may not have
+// recorded that.
+func (r *Record) Lenient() bool { return r.Synchronous == Synchronous && r.manual() }
+
 // synchrony is the strictest that one of the volumes asks for. It holds for all, since they are of one moment.
 func (g group) synchrony() (most Synchrony) {
 	for _, r := range g {

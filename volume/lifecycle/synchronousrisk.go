@@ -29,6 +29,8 @@ func (p *planner) unsynchronous(g group, risk Risk) Risk {
 	case !copied && wanted == Strict:
 		risk.What = "acknowledges no write, since it is strictly synchronous. It " + risk.What
 		risk.Do += "; or " + relax
+	case !copied && risk.What != "" && slices.ContainsFunc(g.copies(), g.inSync) && !g.any((*Record).Lenient):
+		risk.What = "acknowledges no write until the cluster has recorded that its copy is out of reach. It " + risk.What
 	case !copied && risk.What != "":
 		risk.What = "acknowledges writes that only " + primary + " has, although it is synchronous. It " + risk.What
 	}

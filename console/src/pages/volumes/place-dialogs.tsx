@@ -83,7 +83,8 @@ export const PromoteClaim: ClaimDialog = ({ holding, close }) => {
 };
 
 function Costs({ promotion }: { promotion: Promotion }) {
-  const { peer, away, removed, waits = "", unfenced, lenient, volumes, chosen } = promotion;
+  const { peer, away, removed, waits = "", unfenced, lenient, silent, unpaused, volumes, chosen } = promotion;
+  const better = chosen.some((copy) => copy.outdated) ? silent?.[0] : undefined;
   const synced = chosen.every((copy) => copy.synchronous);
   return (
     <>
@@ -103,6 +104,16 @@ function Costs({ promotion }: { promotion: Promotion }) {
           : "What was written later, if anything, is missing"}>
           {away && !removed ? `If ${peer} comes back with it, it is kept until you decide.` : "It cannot be brought back."}
           {new Set(chosen.map((c) => c.peer)).size > 1 && " No machine has all these copies, so they are not of one moment."}
+        </Note>
+      )}
+      {better && (
+        <Note tone="warn" title={`The copy on ${better.peer} is in sync, but that machine does not answer`}>
+          Less is lost if you bring it back first.
+        </Note>
+      )}
+      {unpaused && (
+        <Note tone="warn" title={`If ${peer} is still on, end its programs first`}>
+          They can go on writing to {unpaused.join(" and ")}, and the volume will lack that.
         </Note>
       )}
       {unfenced && (

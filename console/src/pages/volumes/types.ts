@@ -69,6 +69,10 @@ export interface Promotion {
   unfenced: boolean;
   /** Its peer goes on without a synchronous copy that it cannot reach, and may not have recorded that. */
   lenient?: boolean;
+  /** The copies that are in sync, but whose peers have not answered. */
+  silent?: Copy[];
+  /** The live folders on its peer, whose daemon was stopped and has not paused them. */
+  unpaused?: string[];
   volumes: { claim: string; copies: Copy[] | null }[];
   chosen: Copy[];
 }
