@@ -57,7 +57,7 @@ func (p *Peer) composeStatus() error {
 		Objects: objects, Informers: p.api.Informers(), Log: p.log,
 		Parts: collect.Parts{
 			SiteAddresses: p.site.Status, LoadBalancer: cfg.LoadBalancer, LAN: lanReport(p),
-			Alive: p.live.Pods().Alive, Backend: p.registry.Backend, Ping: p.machine.Runtime.Ping,
+			Alive: p.live.Pods().Alive, Backend: p.registry.Backend, Ping: p.machine.Runtime.Ping, FullLeader: p.store.Refuses,
 			// A pod that has just come only waits for the first answer.
 			Fenced:   func() bool { return p.holder.Lost() && p.holder.Err() != nil },
 			Unrouted: p.routes.Unrouted, Refusals: p.api.Refusals, Faults: p.faults.List, Served: p.proxy.Served,

@@ -137,6 +137,9 @@ func (m *Monitor) heard(site Site, replies map[string]reply) Heard {
 		if r.err == nil {
 			h.LAN[peer] = r.LAN
 		}
+		if r.err == nil && r.FullLeader {
+			h.FullLeader = peer
+		}
 		h.Lacks[peer], h.Digests[peer], copies[peer] = r.Lacks, r.Digest, r.Copies
 		m.noteRunning(peer, r.Running)
 	}

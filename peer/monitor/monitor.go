@@ -43,6 +43,8 @@ type Heard struct {
 	Copies    map[string]status.CopyTimes // by primary, also one that has failed since
 	// LAN is by peer, of those that have answered, as in their [Report].
 	LAN map[string]*sitewire.Report
+	// FullLeader is the peer whose [Report] says that it is; "": none does.
+	FullLeader string
 }
 
 // Digest is the hash of a peer's state at a revision; zero: it is not known.
@@ -81,6 +83,8 @@ type Report struct {
 	Digest  Digest        `json:"digest,omitzero"`
 	// LAN is nil if it answers for no addresses there.
 	LAN *sitewire.Report `json:"lan,omitempty"`
+	// FullLeader: it leads, and refuses changes for lack of room.
+	FullLeader bool `json:"fullLeader,omitempty"`
 }
 
 // verdict is the problems of the site after one look.

@@ -293,3 +293,15 @@ func WithoutQuorum(found []admin.Problem) {
 		}
 	}
 }
+
+// WithoutRoom rewords the problems whose cure is a failover, while a leader records none for lack of room. An empty
+// name changes nothing.
+func WithoutRoom(found []admin.Problem, leader string) {
+	for i, p := range found {
+		if p.Failover && leader != "" {
+			found[i].Cure, found[i].See = admin.Cure{}, ""
+			found[i].What += ". No volume fails over while the disk of the leader " + leader + " is full"
+			found[i].Do = "free space on " + leader + ", or bring the other peers back"
+		}
+	}
+}

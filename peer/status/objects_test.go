@@ -190,6 +190,15 @@ func TestObjects(t *testing.T) {
 			unready(o, time.Hour).OwnerReferences[0] = metav1.OwnerReference{Kind: "DaemonSet", Name: "web", Controller: new(true)}
 			o.DaemonSets = []*appsv1.DaemonSet{parse[appsv1.DaemonSet](`{metadata: {namespace: shop, name: web}, status: {desiredNumberScheduled: 1}}`)}
 		}, ""},
+		"a DaemonSet that no longer counts a dead peer": {func(o *Objects) {
+			o.Alive, o.Deployments = func(peer string) bool { return peer != "a" }, nil
+			o.Pods[0].OwnerReferences[0] = metav1.OwnerReference{Kind: "DaemonSet", Name: "web", Controller: new(true)}
+			other := o.Pods[0].DeepCopy()
+			other.Name, other.Spec.NodeName = "other", "b"
+			o.Pods = []*corev1.Pod{o.Pods[0], other}
+			o.DaemonSets = []*appsv1.DaemonSet{parse[appsv1.DaemonSet](`{metadata: {namespace: shop, name: web, generation: 1},
+				status: {desiredNumberScheduled: 1, updatedNumberScheduled: 1, observedGeneration: 1}}`)}
+		}, ""},
 		"a pod that a Checkpoint holds": {func(o *Objects) {
 			unready(o, time.Hour).Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: "rookery.io/checkpoint"}}
 			o.Deployments = nil

@@ -89,7 +89,8 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 	pods := c.podsOf[w.owner()]
 	if w.Kind == "DaemonSet" { // its pod on a dead peer is that peer's problem
 		living := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName) })
-		w.Wanted, pods = w.Wanted-int32(len(pods)-len(living)), living
+		// Its controller may have stopped counting that peer already.
+		w.Wanted, pods = max(w.Wanted-int32(len(pods)-len(living)), min(w.Wanted, int32(len(living)))), living
 	}
 	ready := int32(len(slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool {
 		return !podutil.IsPodReady(pod) && !podoptions.Done(pod)

@@ -178,6 +178,38 @@ func TestALeaderWithAFullDiskKeepsWhatCannotFailOver(t *testing.T) {
 	})
 }
 
+// A leader with a full disk records no failover, so `status` must not advise one.
+func TestAFullLeaderIsFreedBeforeAFailover(t *testing.T) {
+	Run(t, 3, func(s *Site) {
+		full := s.Leader()
+		primary := s.Others(full)[0]
+		withNotes(s, primary)
+		primary.Unplug()
+		full.FillDisk()
+		time.Sleep(noticed)
+		full.awaitProblem("No volume fails over while the disk of the leader")
+		s.Must(is(full.FollowAdvice(), false))
+		full.Repair()
+		s.AwaitWrite(notes, 2*time.Minute)
+	})
+}
+
+func TestRebootsAreNoCrashes(t *testing.T) {
+	Run(t, 1, func(s *Site) {
+		only := s.Peers[0]
+		s.Must(only.Apply(web, Web(web, 1, 0)))
+		for range 4 {
+			time.Sleep(2 * time.Minute)
+			only.ShutDown()
+			time.Sleep(20 * time.Second)
+			only.Start()
+		}
+		time.Sleep(time.Minute)
+		status, err := only.Status()
+		s.Must(firstProblem(status.Problems, err))
+	})
+}
+
 // Updates and reboots are no problems: none is raised, so nobody gets an alert.
 func TestAHealthySiteIsQuiet(t *testing.T) {
 	Run(t, 3, func(s *Site) {

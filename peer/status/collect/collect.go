@@ -103,6 +103,8 @@ type Parts struct {
 	Refusals   func() apiserver.Refusals
 	Faults     func() []ingress.Fault
 	Served     func() map[string]*x509.Certificate
+	// FullLeader is that of [monitor.Report]; nil: it never is.
+	FullLeader func() bool
 	// BacksUpVolumes is that of [status.Objects].
 	BacksUpVolumes func() bool
 	Volumes        func(context.Context) []admin.Problem

@@ -63,6 +63,7 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 	if c.cfg.Parts.LAN != nil {
 		r.LAN = c.cfg.Parts.LAN()
 	}
+	r.FullLeader = c.cfg.Parts.FullLeader != nil && c.cfg.Parts.FullLeader()
 	r.Problems, r.Digest = f.Own(), c.digest(c.cfg.Store.Revision())
 	return r
 }
@@ -131,6 +132,7 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		objects.WhileRestarting(found, f.Status.Peers)
+		status.WithoutRoom(found, h.FullLeader)
 		found = status.WhileOff(found, f.Status.Peers)
 		found = status.Incidents(found, f.Status.Peers, objects, c.working.WithCopies(h.Copies))
 	} else if !quorum {
