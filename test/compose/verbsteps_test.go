@@ -78,6 +78,8 @@ var exceptions = []struct{ step, before string }{
 	{step: `^create`, before: ` paused `},
 	// Both fail at the paused container. What else they have done by then depends on the order of their work.
 	{step: `^(up|start|scale)`, before: ` paused `},
+	// Docker Compose fails at the first container that is not paused, and leaves the others as they then are.
+	{step: `^unpause`, before: `(?s) paused .* (running|exited|created) | (running|exited|created) .* paused `},
 	// Inherent: a Deployment has no gaps, so rm leaves a stopped replica while another one runs.
 	{step: `^rm -f( -v)?( web)?$`, before: `(?s)web-\S+ \S+ (running|paused).*web-\S+ \S+ (exited|created)`},
 	{step: `^rm -f( -v)?( web)?$`, before: `(?s)web-\S+ \S+ (exited|created).*web-\S+ \S+ (running|paused)`},
@@ -85,7 +87,16 @@ var exceptions = []struct{ step, before string }{
 	{step: `^edit \w+ db$`},
 }
 
-func isExcepted(step string, before view) bool {
+// isExcepted tells whether a walk leaves out a step after those that it has taken.
+func isExcepted(step string, taken []walkStep) bool {
+	before := taken[len(taken)-1].after
+	// Docker Compose reads dependencies from a container's labels, where --no-deps leaves none. Here they hold.
+	cut := slices.ContainsFunc(taken, func(s walkStep) bool { return regexp.MustCompile(`^(up|scale) .*--no-deps`).MatchString(s.line) })
+	// Docker Compose's start fails halfway at a service without a container. Here it warns, and starts the others.
+	lacks := slices.ContainsFunc(slices.Collect(maps.Keys(walkServices)), func(name string) bool { return len(before.states(name)) == 0 })
+	if strings.HasPrefix(step, "start") && (cut || lacks) || strings.HasPrefix(step, "restart") && cut {
+		return true
+	}
 	for _, e := range exceptions {
 		if regexp.MustCompile(e.step).MatchString(step) && regexp.MustCompile(e.before).MatchString(strings.Join(before, "\n")) {
 			return true

@@ -163,7 +163,7 @@ func newWalker(t *testing.T, in *lab.Lab, name string, command ...string) *walke
 // wander leads until so many steps are taken.
 func (w *walker) wander(random *rand.Rand, steps int) {
 	for w.lead("up -d"); len(w.taken) < steps; {
-		if line := randomStep(random); !isExcepted(line, w.taken[len(w.taken)-1].after) {
+		if line := randomStep(random); !isExcepted(line, w.taken) {
 			w.lead(line)
 		}
 	}
