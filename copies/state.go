@@ -118,8 +118,9 @@ func (c *Copier) heads(ctx context.Context, names []string) (map[string]lifecycl
 func (c *Copier) reportOf(ctx context.Context, a lifecycle.Action) (lifecycle.Report, error) {
 	c.mu.Lock()
 	var names []string
+	epochs := map[string]int{}
 	for _, r := range c.state.records.sorted {
-		if r.Primary() == c.cfg.Peer && !r.Local {
+		if epochs[r.Name] = r.Epoch().Number; r.Primary() == c.cfg.Peer && !r.Local {
 			names = append(names, r.Name)
 		}
 	}
@@ -132,7 +133,7 @@ func (c *Copier) reportOf(ctx context.Context, a lifecycle.Action) (lifecycle.Re
 	if err != nil && !errors.Is(err, ErrNoInventory) {
 		return answer, err
 	}
-	answer.Entries = map[string]lifecycle.Entry{}
+	answer.Entries, answer.Epochs = map[string]lifecycle.Entry{}, epochs
 	for name, d := range inv.Data {
 		answer.Entries[name] = d.Entry
 	}

@@ -61,7 +61,7 @@ func (p *planner) dropSurplus(g, due group) {
 		return later || theirs.lineage().excludes(p.Self, head) || theirs.lineage().forgets(p.Self, head)
 	})
 	switch traced := due.any(func(r *Record) bool { return p.Local[r.Name].lineage() != nil }); {
-	case traced && !answered:
+	case traced && (!answered || g.any(report.predates)):
 		p.do(Action{Kind: Ask, Compare: true, Volumes: due.names(), Peer: due[0].Primary()})
 	case traced && report.Entries == nil:
 	case traced && slices.Contains(diverged, true):

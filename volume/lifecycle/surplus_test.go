@@ -23,6 +23,21 @@ func TestAReplacedCopyIsKeptIfItsPrimaryDoesNotKnowIt(t *testing.T) {
 	}
 }
 
+// The report is of another volume that has just left for the same peer, which did not have this one's last head then.
+func TestAHandedOverCopyIsNotJudgedByAnEarlierReport(t *testing.T) {
+	for asked, want := range map[int]Kind{1: Ask, 2: Salvage} {
+		r := &Record{Name: "d"}
+		r.History = []Epoch{{Number: 1, Primary: "b"}, {Number: 2, Primary: "a", From: entryAt("20").Head}}
+		p := newPlanner(&View{
+			Self: "b", Local: map[string]Local{"d": {Entry: entryAt("20")}},
+			Reports: map[string]Report{"a": {Entries: map[string]Entry{"d": entryAt("10")}, Epochs: map[string]int{"d": asked}}},
+		})
+		if p.dropSurplus(group{r}, group{r}); len(p.actions) != 1 || p.actions[0].Kind != want {
+			t.Errorf("asked in epoch %d: %+v, want %s", asked, p.actions, want)
+		}
+	}
+}
+
 func TestAnOutdatedCopyMakesRoomForItself(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*View, *Record)

@@ -120,6 +120,14 @@ type Report struct {
 	Failed bool // it did not answer
 	// Entries are the answer to an [Ask] with Compare, and nil in others.
 	Entries map[string]Entry
+	// Epochs are the numbers of the volumes' epochs when it was asked for Entries. They say nothing of a later one.
+	Epochs map[string]int `json:"-"`
+}
+
+// predates tells whether a report was asked for before the epoch of a volume began.
+func (rp Report) predates(r *Record) bool {
+	number, known := rp.Epochs[r.Name]
+	return known && number < r.Epoch().Number
 }
 
 // planner is a view with the records as they hold, and the actions so far.
