@@ -85,7 +85,8 @@ func describePromotion(out io.Writer, plan promote.Plan, now time.Time) {
 		fmt.Fprintf(out, "If %s returns with them, they are saved there as kept data.\n", plan.Peer)
 	}
 	if len(plan.Unpaused) > 0 {
-		fmt.Fprintf(out, "If %s is still on, its programs can go on writing to %s, and the volume will lack that. End them first.\n",
+		fmt.Fprintf(out, "If %s is still on, its programs can go on writing to %s, and the volume will lack that.\n"+
+			"End them first: one that keeps a file open is terminated when the daemon starts again.\n",
 			plan.Peer, cli.Printable(strings.Join(plan.Unpaused, " and ")))
 	}
 	if plan.Unfenced {

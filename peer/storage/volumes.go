@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"sync"
@@ -108,6 +109,10 @@ func (s *Server) promote(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !s.awaitLeader(r.Context()) { // else the plan may have the user turn off the only machine that works
+		return nil, refused(errors.New("this peer has no quorum, and no volume fails over without one: ask another peer, " +
+			"or restore the quorum as `rookery status` says"))
+	}
 	namespace, claim := r.PathValue("namespace"), r.PathValue("claim")
 	return s.submit(r, func() (operation.Operation, any, error) {
 		plan, err := promote.Promoter{API: client, Peers: s.peers()}.Plan(r.Context(), namespace, claim, body.Peer)
@@ -120,6 +125,17 @@ func (s *Server) promote(r *http.Request) (any, error) {
 		}
 		return body.planned(op, plan, err)
 	})
+}
+
+// awaitLeader tells whether this peer has a leader, within the time of an election.
+func (s *Server) awaitLeader(ctx context.Context) bool {
+	const election = 5 * time.Second
+	for began := time.Now(); s.cfg.Leader != nil && s.cfg.Leader() == ""; {
+		if time.Since(began) > election || !backoff.Sleep(ctx, election/50) {
+			return false
+		}
+	}
+	return true
 }
 
 func (s *Server) runPromote(ctx context.Context, run *runner.Run, plan promote.Plan) error {

@@ -116,6 +116,9 @@ func TestACutOffPrimarySaysThatItWaits(t *testing.T) {
 		primary, _ := withMirror(s)
 		primary.Unplug()
 		primary.awaitProblem("acknowledges no write until")
+		if err := primary.Promote(dbClaim); err == nil || !strings.Contains(err.Error(), "this peer has no quorum") {
+			s.Fatalf("a promotion on that peer has returned %v", err)
+		}
 	})
 }
 

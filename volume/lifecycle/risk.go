@@ -117,7 +117,10 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	why := ""
 	if pod := p.remaining(g); member && !primary.Alive && !g.any((*Record).manual) && pod != "" && left == 0 {
 		do = "bring " + name + " back. If another peer suits the pod, delete it to fail over before its tolerations " +
-			"expire, without the last writes"
+			"expire"
+		if !g.synchronous() || !slices.ContainsFunc(g.copies(), g.inSync) {
+			do += ", without the last writes"
+		}
 	}
 	if member && (!primary.Alive && left == 0 || g.any((*Record).manual)) {
 		why = p.stays(g)

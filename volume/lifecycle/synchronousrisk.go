@@ -30,7 +30,8 @@ func (p *planner) unsynchronous(g group, risk Risk) Risk {
 		risk.What = "acknowledges no write, since it is strictly synchronous. It " + risk.What
 		risk.Do += "; or " + relax
 	case !copied && risk.What != "" && slices.ContainsFunc(g.copies(), g.inSync) && !g.any((*Record).Lenient):
-		risk.What = "acknowledges no write until the cluster has recorded that its copy is out of reach. It " + risk.What
+		risk.What = "acknowledges no write until the cluster has recorded that its copy is out of reach"
+		risk.Do = "wait a few seconds; if this lasts, reconnect " + primary + " with the other peers"
 	case !copied && risk.What != "":
 		risk.What = "acknowledges writes that only " + primary + " has, although it is synchronous. It " + risk.What
 	}
