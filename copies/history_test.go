@@ -97,8 +97,10 @@ func withHistory(t *testing.T, home, other string) (s *site, days []string) {
 	return s, days
 }
 
+// placePoints begins with the newest. A snapshot waits only for newer ones, so an older one that had begun before would be
+// sent whole beside them.
 func (s *site) placePoints(on string, days []string) {
-	for _, day := range days {
+	for _, day := range slices.Backward(days) {
 		content, _ := s.point(volume.ContentPrefix + day)
 		content.Annotations[volume.CopiesAnnotation] = on
 		_, err := s.kept.SnapshotV1().VolumeSnapshotContents().Update(s.t.Context(), content, metav1.UpdateOptions{})
