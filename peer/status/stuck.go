@@ -164,13 +164,13 @@ func warmingUp(pod *corev1.Pod) bool {
 }
 
 // restarting names a container that is between two crashes: it has ended several times, last after a short run, and
-// has not run much longer since. One that has ended with its machine has not crashed.
+// has not run much longer since. One that has ended with its machine or its sandbox has not crashed.
 func restarting(pod *corev1.Pod, now time.Time) string {
 	_, sandbox := podutil.GetPodCondition(&pod.Status, corev1.PodReadyToStartContainers)
 	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		last := s.LastTerminationState.Terminated
 		if podoptions.Crashes(pod, s) < 3 || s.State.Running == nil || last == nil || last.Reason == health.EndedWithSandbox ||
-			sandbox != nil && last.FinishedAt.Before(&sandbox.LastTransitionTime) {
+			sandbox != nil && !last.FinishedAt.After(sandbox.LastTransitionTime.Time) { // both are whole seconds
 			continue
 		}
 		if ran := last.FinishedAt.Sub(last.StartedAt.Time); ran < longTime && now.Sub(s.State.Running.StartedAt.Time).Abs() < 2*ran+startTime {

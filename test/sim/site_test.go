@@ -18,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/durable"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // A peer without a quorum runs its pods, also after a boot. It restarts what crashes, answers DNS, balances to what it
@@ -204,6 +205,24 @@ func TestRebootsAreNoCrashes(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			only.Start()
 		}
+		time.Sleep(time.Minute)
+		status, err := only.Status()
+		s.Must(firstProblem(status.Problems, err))
+	})
+}
+
+// The container ends, and has its new sandbox, within one second, which is all that the API's times tell.
+func TestARestartForSynchronyIsNoCrash(t *testing.T) {
+	Run(t, 1, func(s *Site) {
+		only := s.Peers[0]
+		s.Must(only.Apply(db, Database(db, 1)))
+		for range 2 {
+			time.Sleep(time.Minute)
+			only.ShutDown()
+			only.Start()
+		}
+		time.Sleep(time.Until(time.Now().Add(time.Minute).Truncate(time.Second)))
+		s.Must(only.Synchronize(lifecycle.Synchronous, dbClaim))
 		time.Sleep(time.Minute)
 		status, err := only.Status()
 		s.Must(firstProblem(status.Problems, err))
