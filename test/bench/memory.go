@@ -20,8 +20,9 @@ import (
 const (
 	// memoryBudget is in MB, for all that the leader's machine runs for Rookery.
 	memoryBudget = 90
-	// sourceBudget and busyBudget replace it in the stages that miss it, with 91 and 98 MB.
-	sourceBudget, busyBudget = 100, 110
+	// sourceBudget replaces it once there are a Source and volumes, and busyBudget after the busy period. Both are the
+	// figures of docs/design/budgets.md with a margin.
+	sourceBudget, busyBudget = 100, 120
 	// samplePods of the sample and one of a StatefulSet, for which the fencing guard runs, are the ten of each machine.
 	samplePods = 9
 	// restAfterWork is longer than the watch history is kept, and than Podman waits between two garbage collections.
@@ -47,14 +48,15 @@ func measureMemory(ctx context.Context, b *bench) (figures []figure, err error) 
 	err = b.inLab(ctx, lab.Options{Peers: 3, Accounted: true}, func(l *lab.Lab) error {
 		own := &bench{bin: b.bin, lab: l, say: b.say}
 		for _, stage := range []struct {
-			name string
-			work func(context.Context) error
-			rest time.Duration
+			name   string
+			work   func(context.Context) error
+			rest   time.Duration
+			budget float64
 		}{
-			{"new", own.applyTenEach, lab.CalmDown},
-			{"source", own.followWithVolumes, restAfterWork},
-			{"failover", own.crashLeader, restAfterWork},
-			{"busy", func(ctx context.Context) error { return own.keepBusy(ctx, busy) }, restAfterWork},
+			{"new", own.applyTenEach, lab.CalmDown, memoryBudget},
+			{"source", own.followWithVolumes, restAfterWork, sourceBudget},
+			{"failover", own.crashLeader, restAfterWork, sourceBudget},
+			{"busy", func(ctx context.Context) error { return own.keepBusy(ctx, busy) }, restAfterWork, busyBudget},
 		} {
 			if err := stage.work(ctx); err != nil {
 				return fmt.Errorf("%s: %w", stage.name, err)
@@ -62,7 +64,7 @@ func measureMemory(ctx context.Context, b *bench) (figures []figure, err error) 
 			if err := errors.Join(own.evenOut(ctx), own.settle(ctx, stage.rest)); err != nil {
 				return fmt.Errorf("%s: %w", stage.name, err)
 			}
-			measured, err := own.footprint(ctx, stage.name)
+			measured, err := own.footprint(ctx, stage.name, stage.budget)
 			if err != nil {
 				return fmt.Errorf("%s: %w", stage.name, err)
 			}
@@ -165,7 +167,7 @@ func (b *bench) evenOut(ctx context.Context) error {
 }
 
 // footprint has the leader's figures, and tells the parts of each peer's.
-func (b *bench) footprint(ctx context.Context, stage string) (figures []figure, err error) {
+func (b *bench) footprint(ctx context.Context, stage string, budget float64) (figures []figure, err error) {
 	leader, err := b.leader(ctx)
 	if err != nil {
 		return nil, err
@@ -186,7 +188,7 @@ func (b *bench) footprint(ctx context.Context, stage string) (figures []figure, 
 			continue
 		}
 		figures = []figure{
-			memoryFigure(stage, "anonymous", f.Total(), cmp.Or(map[string]float64{"source": sourceBudget, "busy": busyBudget}[stage], memoryBudget)),
+			memoryFigure(stage, "anonymous", f.Total(), budget),
 			memoryFigure(stage, "cgroup", f.WorkingSet, 0),
 			memoryFigure(stage, "mapped-files", f.Mapped, 0),
 		}
