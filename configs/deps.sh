@@ -27,11 +27,6 @@ extra=()
 for p in ufw postgresql sqlite3 redis-tools swtpm minisign chromium restic rsync bindfs xfsprogs; do
   [ -z "${2:-}" ] || installed "$p" || extra+=("$p")
 done
-# For the console's tests and linters. A Node.js that is not Debian's brings its own npm, and conflicts with Debian's.
-if [ -n "${2:-}" ]; then
-  command -v node >/dev/null || extra+=(nodejs)
-  command -v npm >/dev/null || extra+=(npm)
-fi
 if [ ${#extra[@]} -gt 0 ] && [ "$(id -u)" = 0 ]; then
   settings=/etc/postgresql-common/createcluster.d
   mkdir -p $settings
@@ -53,6 +48,8 @@ if [ "${2:-}" = soak ] && [ "$(id -u)" = 0 ]; then
     { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${nas[@]}" >/dev/null; } ||
     echo "${nas[*]} cannot be installed: the tests of NFS and SMB will fail" >&2
 fi
+
+[ -z "${2:-}" ] || configs/node.sh bin/node || echo "Node.js cannot be installed: the console's tests and linters will fail" >&2
 
 # A test signs in to a host of its own. An SSH server that was installed would let others in, too.
 if [ -n "${2:-}" ] && [ ! -e bin/sshd ]; then

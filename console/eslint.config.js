@@ -30,6 +30,8 @@ export default defineConfig(
       "no-script-url": "error",
       "no-restricted-syntax": ["error", ...html],
       "no-restricted-properties": ["error", { object: "document", property: "write", message }],
+      // `void signal.value` subscribes to a signal.
+      "@typescript-eslint/no-meaningless-void-operator": "off",
       // An event handler such as `() => set(x)` is plain enough, and may be async.
       "@typescript-eslint/no-confusing-void-expression": "off",
       "@typescript-eslint/no-misused-promises": ["error", { checksVoidReturn: { attributes: false } }],
@@ -52,6 +54,8 @@ export default defineConfig(
     ignores: ["src/editor/decoding.ts", "src/pages/signin/index.tsx"], // they read Kubernetes' messages, which have no type
     rules: { "no-restricted-syntax": ["error", ...html, ...wording] },
   },
+  // Tests write objects with only the fields that matter, and pass them as `never`.
+  { files: ["src/**/*.test.ts"], rules: { "@typescript-eslint/no-unsafe-never": "off" } },
   // Playwright reads which fixtures a function needs from its first parameter, which may be {}.
   { files: ["walks/**"], rules: { "no-empty-pattern": ["error", { allowObjectPatternsAsParameters: true }] } },
 );

@@ -52,7 +52,7 @@ test("from the first link to users, roles and devices, on a phone", { tag: "@soa
   expect((await changed).status()).toBe(200);
   await expect(bob.getByRole("dialog")).toBeHidden();
   await expect(bob.getByText("This device", { exact: true })).toBeVisible();
-  expect(await heading?.evaluate((shown) => shown.isConnected), "the page has stayed").toBe(true);
+  expect(await heading.evaluate((shown) => shown.isConnected), "the page has stayed").toBe(true);
 
   await page.clock.setFixedTime(Date.now() + 29 * 24 * 3600_000);
   await page.reload();

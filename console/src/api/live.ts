@@ -62,7 +62,7 @@ export function useLive<T>(key: string | null, follow: Follower<T>, linger = 20_
     };
     // eslint-disable-next-line react-hooks/exhaustive-deps -- the entry stands for the arguments
   }, [entry]);
-  return (entry?.state.value ?? nothing) as Live<T>;
+  return entry?.state.value ?? nothing;
 }
 
 /** What is known after a failure: the last value, unless the user may no longer see it. */

@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { Fragment, type ComponentChildren } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import type { Action } from "./action";
 import { Dialog } from "./dialog";
 import { TextField } from "./form";
@@ -32,7 +32,7 @@ export function openDialog(render: (close: () => void) => ComponentChildren): vo
 }
 
 export function Confirmations() {
-  useEffect(() => {
+  useLayoutEffect(() => {
     const drop = () => { opened.value = null; };
     addEventListener("hashchange", drop);
     return () => { removeEventListener("hashchange", drop); drop(); };

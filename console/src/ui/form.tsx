@@ -1,5 +1,5 @@
 import type { ComponentChildren, InputHTMLAttributes } from "preact";
-import { useEffect, useId, useRef, useState } from "preact/hooks";
+import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { useAction, type Action } from "./action";
 import { Submitting } from "./button";
 import { Note, Prose } from "./notes";
@@ -13,7 +13,7 @@ const reveal = (element: Element | null) => { element?.scrollIntoView({ block: "
 export function Form({ onSubmit, buttons, children }: { onSubmit: Action; buttons?: ComponentChildren; children?: ComponentChildren }) {
   const [failure, setFailure] = useState("");
   const gone = useRef(false);
-  useEffect(() => () => { gone.current = true; }, []);
+  useLayoutEffect(() => () => { gone.current = true; }, []);
   const [busy, run] = useAction((message) => {
     if (gone.current) toast(message, "bad");
     else setFailure(message);
@@ -70,16 +70,16 @@ interface Valued<T> {
 
 type Input = Pick<
   InputHTMLAttributes,
-  "type" | "placeholder" | "required" | "disabled" | "min" | "max" | "pattern" | "list" | "inputMode" | "onPaste" | "onFocus" | "onBlur"
-  | "autocomplete"
->;
+  "placeholder" | "required" | "disabled" | "min" | "max" | "pattern" | "inputMode" | "onPaste" | "onFocus" | "onBlur" | "autocomplete"
+> & { type?: "text" | "number" | "password" | "url"; list?: string };
 
 export function TextField(props: Labelled & Valued<string> & Input & { mono?: boolean }) {
   const { label, bare, hint, error, value, onValue, mono, ...input } = props;
   return (
     <Field {...{ label, bare, hint, error }}>
       {(control) => (
-        <input autocomplete="off" {...control} {...input} class={mono ? "mono" : undefined} value={value} autocapitalize="off"
+        <input autocomplete="off" {...control} {...(input as InputHTMLAttributes)} // which has a member for each `type`
+          class={mono ? "mono" : undefined} value={value} autocapitalize="off"
           title={input.pattern && typeof hint === "string" ? hint : undefined} // browsers say it when the pattern fails
           spellcheck={false} onInput={(event) => { onValue(event.currentTarget.value); }} />
       )}

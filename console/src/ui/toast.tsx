@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { CircleCheck, CircleX, TriangleAlert, X } from "lucide-preact";
-import { useEffect } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 import { Prose } from "./notes";
 import "./overlays.css";
 
@@ -24,7 +24,7 @@ export function toast(text: string, tone: Toast["tone"] = "good"): void {
 }
 
 export function Toasts() {
-  useEffect(() => {
+  useLayoutEffect(() => {
     const leave = () => { shown.value = shown.value.filter(({ tone }) => tone === "good"); };
     addEventListener("hashchange", leave);
     return () => {

@@ -62,7 +62,7 @@ export function Deploy({ parts: [route] }: PageProps) {
   const way = ways.find((w) => w.route === route);
   const offered = (way ? [way] : ways).filter((w) => w.allowed(rights));
   // An open form has a namespace of its own, and keeps what was typed when another is chosen at the top.
-  const open = useRef<Way>();
+  const open = useRef<Way>(undefined);
   if (offered.length > 0 || open.current !== way) open.current = offered.length > 0 ? way : undefined;
   const body = () => {
     if (way && open.current) return <way.page key={route} />;

@@ -77,7 +77,7 @@ export function View({ lines, columns, wrap, search, following, onFollow, onCont
 
   const top = following ? total - rows : topRow;
   const first = lineAt(starts, top - spare), end = Math.min(lines.length, lineAt(starts, top + rows + spare) + 1);
-  const space = { paddingTop: (starts[first] ?? 0) * rowHeight, paddingBottom: (total - (starts[end] ?? 0)) * rowHeight };
+  const space = { paddingTop: `${(starts[first] ?? 0) * rowHeight}px`, paddingBottom: `${(total - (starts[end] ?? 0)) * rowHeight}px` };
   return (
     <div ref={box} class="log" data-wrap={wrap} role="log" aria-label="Log" aria-live="off" tabIndex={0}
       onScroll={(event) => { scrolled(event.currentTarget); }}>
@@ -95,7 +95,7 @@ export function View({ lines, columns, wrap, search, following, onFollow, onCont
 }
 
 /** How many rows and characters fit the box. Its first child is 100 characters wide. */
-function useSize(box: RefObject<HTMLElement>) {
+function useSize(box: RefObject<HTMLElement | null>) {
   const [size, setSize] = useState({ rows: 50, characters: 100 });
   useLayoutEffect(() => {
     const element = box.current;

@@ -63,7 +63,7 @@ interface Props {
 
 function Connected({ namespace, pod, container, running, onContainer }: Props) {
   const element = useRef<HTMLDivElement>(null);
-  const session = useRef<Session>();
+  const session = useRef<Session>(undefined);
   const [state, setState] = useState<"connecting" | "open" | Ending>("connecting");
   const [attempt, setAttempt] = useState(0);
   useLayoutEffect(() => {
