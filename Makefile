@@ -2,8 +2,8 @@
 # machine needs; each installs what is missing first.
 
 SHELL      := /bin/bash -o pipefail
-GO_VERSION := 1.26.8
-export PATH := $(PATH):/usr/local/go/bin
+GO_VERSION := 1.27.5
+export PATH := $(CURDIR)/bin/node/bin:$(PATH):/usr/local/go/bin
 export CGO_ENABLED := 0
 # grpcnotrace, gomailnotpl: a trace page and mail templates pull in text/template, which turns off dead-code
 # elimination (12 MB of binary). The others keep C libraries out of the Podman bindings.
@@ -47,7 +47,7 @@ OPERATORS   = $(call long,operators,$(patsubst %,bin/operators/%.tar,controller 
 GATEWAY_IMAGES := $(addprefix gateway-api/echo-basic:,v1.5.1 v1.6.0-dev.2 v1.6.0-dev.3) coredns/coredns:v1.12.2
 GOTESTSUM  := gotest.tools/gotestsum@v1.13.0
 
-NFPM       := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+NFPM       := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 ARCHS      ?= amd64 arm64 arm
 PACKAGES   := bin/packages
 FOR        ?= 10m
@@ -254,7 +254,7 @@ bin/cert-manager: $(wildcard test/operators/certmanager/*)
 	cd test/operators/certmanager && $(GO) build -ldflags '-s -w' -o ../../../$@ .
 
 bin/flux/source-controller bin/flux/kustomize-controller &: $(wildcard test/operators/flux/*)
-	cd test/operators/flux && GOTOOLCHAIN=go1.27.3 $(GO) build -ldflags '-s -w' -o ../../../bin/flux/ tool
+	cd test/operators/flux && $(GO) build -ldflags '-s -w' -o ../../../bin/flux/ tool
 
 bin/cnpg-manager: $(wildcard test/operators/cnpg/*)
 	cd test/operators/cnpg && $(GO) build -ldflags '-s -w' -o ../../../$@ tool
@@ -411,7 +411,7 @@ check-go: deps-go
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	go run ./internal/dev/typecheck arm ./cmd/... # numbers of 32 bits
 # A finding fails; a database out of reach does not, but nobody shall take that for a pass.
-	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
+	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
 	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \
 		echo '*** WARNING: the vulnerability database could not be reached: NOTHING was checked for known vulnerabilities ***' >&2; \
 	else exit $$rc; fi

@@ -2,14 +2,12 @@
 // so that nothing of it is among what the binary is built from.
 module github.com/rundigitalplatform/rookery/test/conformance
 
-go 1.26.0
+go 1.27.0
 
 tool (
 	sigs.k8s.io/gateway-api/conformance
 	sigs.k8s.io/gateway-api/conformance/echo-basic
 )
-
-require sigs.k8s.io/gateway-api/conformance v1.6.3 // indirect
 
 require (
 	github.com/Masterminds/semver/v3 v3.5.0 // indirect
@@ -80,6 +78,7 @@ require (
 	k8s.io/utils v0.0.0-20260626114624-be93311217bd // indirect
 	sigs.k8s.io/controller-runtime v0.25.2 // indirect
 	sigs.k8s.io/gateway-api v1.6.3 // indirect
+	sigs.k8s.io/gateway-api/conformance v1.6.3 // indirect
 	sigs.k8s.io/json v0.0.0-20250730193827-2d320260d730 // indirect
 	sigs.k8s.io/randfill v1.0.0 // indirect
 	sigs.k8s.io/structured-merge-diff/v6 v6.4.2 // indirect

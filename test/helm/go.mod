@@ -2,7 +2,7 @@
 // so that nothing of it is among what the binary is built from.
 module github.com/rundigitalplatform/rookery/test/helm
 
-go 1.26.0
+go 1.27.0
 
 tool helm.sh/helm/v3/cmd/helm
 

@@ -67,5 +67,5 @@ func findNow(program string) (at int64, room int, err error) {
 			return int64(text.Addr) + int64(i), room, nil
 		}
 	}
-	return 0, 0, fmt.Errorf("time.now in %s is not as in Go 1.26: test/lab/clock.go has to follow", program)
+	return 0, 0, fmt.Errorf("time.now in %s is not as in Go 1.27: test/lab/clock.go has to follow", program)
 }

@@ -2,7 +2,7 @@
 // so that nothing of it is among what the binary is built from.
 module github.com/rundigitalplatform/rookery/test/pebble
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/letsencrypt/pebble/v2/cmd/pebble
 

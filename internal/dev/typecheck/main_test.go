@@ -10,7 +10,7 @@ import (
 func TestAnOverflowInAFunctionOfAnImport(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.CopyFS(".", fstest.MapFS{
-		"go.mod":       {Data: []byte("module sample\ngo 1.26")},
+		"go.mod":       {Data: []byte("module sample\ngo 1.27")},
 		"main.go":      {Data: []byte(`package main; import "sample/wide"; func main() { wide.Size() }`)},
 		"wide/wide.go": {Data: []byte(`package wide; func Size() int { return 1 << 40 }`)},
 	}); err != nil {

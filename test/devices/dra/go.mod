@@ -1,6 +1,6 @@
 module github.com/rundigitalplatform/rookery/test/devices/dra
 
-go 1.26.0
+go 1.27.0
 
 tool k8s.io/kubernetes/test/e2e/dra/test-driver
 

@@ -1,6 +1,6 @@
 module github.com/rundigitalplatform/rookery/test/devices/generic
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/squat/generic-device-plugin
 

@@ -2,7 +2,7 @@
 // webhook server is an internal package.
 module github.com/cert-manager/cert-manager/rookery-test
 
-go 1.26.6
+go 1.27.0
 
 require (
 	cel.dev/expr v0.25.3 // indirect

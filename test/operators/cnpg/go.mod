@@ -1,7 +1,7 @@
 // CloudNativePG for test/operators.
 module github.com/rundigitalplatform/rookery/test/operators/cnpg
 
-go 1.26.6
+go 1.27.0
 
 tool github.com/cloudnative-pg/cloudnative-pg/cmd/manager
 

@@ -1,4 +1,4 @@
-// Flux for test/operators. It needs a newer Go than Rookery does, which the Makefile names.
+// Flux for test/operators.
 // It has what the build needs and no more: `go list -mod=mod -deps tool` keeps it, not `go mod tidy`.
 module github.com/rundigitalplatform/rookery/test/operators/flux
 
