@@ -71,10 +71,13 @@ func (e *engine) connect(ctx context.Context) (context.Context, error) {
 		if err != nil {
 			return nil, err
 		}
-		base, ok := client.Client.Transport.(*http.Transport)
+		used, ok := client.Client.Transport.(*http.Transport)
 		if !ok {
 			return nil, fmt.Errorf("unexpected transport %T", client.Client.Transport)
 		}
+		// It may still be reading the answer to the bindings' ping, so it must not be changed.
+		base := used.Clone()
+		used.CloseIdleConnections()
 		base.MaxIdleConnsPerHost = 2 * maxStarts // the default of 2 would dial anew for nearly every parallel call
 		client.Client.Transport = once{base}
 		e.connection = context.WithoutCancel(connection)
