@@ -10,8 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/pflag"
 	"sigs.k8s.io/yaml"
@@ -167,13 +167,12 @@ func set(f *pflag.FlagSet, name, value string) error {
 	if err == nil {
 		return nil
 	}
-	var number *strconv.NumError
-	switch {
-	case !errors.As(err, &number):
-		return fmt.Errorf("%q is not a valid value: %w", value, errors.Unwrap(err))
-	case fl.Value.Type() == "bool":
+	switch kind := fl.Value.Type(); {
+	case kind == "bool":
 		return fmt.Errorf("%q is not a valid value: write true or false", value)
-	case errors.Is(number, strconv.ErrRange):
+	case !slices.Contains([]string{"int", "uint"}, strings.TrimRightFunc(kind, unicode.IsDigit)):
+		return fmt.Errorf("%q is not a valid value: %w", value, errors.Unwrap(err))
+	case value != "" && strings.TrimFunc(value, unicode.IsDigit) == "":
 		return fmt.Errorf("%q is not a valid value: the number is too large", value)
 	}
 	return fmt.Errorf("%q is not a valid value: write a whole number, such as %s", value, fl.DefValue)

@@ -241,7 +241,7 @@ func TestErrorsSayWhere(t *testing.T) {
 		{text: "services: {web: {image: w, env_file: gone.env}}", want: []string{"gone.env"}},
 		{text: "services: {web: {image: w, env_file: bad.env}}", want: []string{"bad.env", "line 2"}},
 		{text: "services: {web: {image: w, env_file: [{path: bad.env, format: raw}]}}", want: []string{"bad.env", "line 2"}},
-		{text: "services: {web: {extends: {file: [x], service: y}}}", want: []string{"wrong type"}},
+		{text: "services: {web: {extends: {file: [x], service: y}}}", want: []string{"extends.web.file", "must be a string"}},
 		{text: "services: {a: {image: w, container_name: xy}, b: {image: w, container_name: xy}}", want: []string{`"xy"`}},
 		{text: "services: &a {web: *a}", want: []string{"compose.yaml"}},
 		{text: web + "include: [oci://registry.invalid/app]", want: []string{"oci://registry.invalid/app", "download it"}},

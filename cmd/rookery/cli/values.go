@@ -66,7 +66,8 @@ func (s *strictValue) Set(text string) error {
 	}
 	s.given = text
 	err := s.Value.Set(text)
-	if isSwitch && errors.Is(err, strconv.ErrSyntax) {
+	_, notBool := strconv.ParseBool(text)
+	if _, hasWords := s.Value.(dryRun); err != nil && notBool != nil && isSwitch && !hasWords {
 		return valueError{fmt.Errorf("--%s takes no value but true or false, and got %q", s.flag.Name, text)}
 	}
 	return err
