@@ -163,11 +163,24 @@ func (r reportingDeployments) UpdateStatus(ctx context.Context, seen *appsv1.Dep
 	}
 	out := now.DeepCopy()
 	out.Annotations = seen.Annotations // it has the revision
-	out.Status = rollout.Report(now, sets, way, seen.Status)
+	out.Status = rollout.Report(now, sets, way, begun(now, seen))
 	if equality.Semantic.DeepEqual(out.Status, now.Status) && out.Annotations[util.RevisionAnnotation] == now.Annotations[util.RevisionAnnotation] {
 		return now, nil
 	}
 	return r.DeploymentInterface.UpdateStatus(ctx, out, o)
+}
+
+// begun is the status of seen, which is not complete if seen has a new revision. Kubernetes' controller says so only in the
+// write that follows the making of a ReplicaSet, which may fail, or when it sees pods of two versions. With Recreate it
+// would otherwise call a version complete that has never run: no deadline would pass, and nothing would be taken back.
+func begun(stored, seen *appsv1.Deployment) appsv1.DeploymentStatus {
+	status := *seen.Status.DeepCopy()
+	was, c := stored.Annotations[util.RevisionAnnotation], util.GetDeploymentCondition(status, appsv1.DeploymentProgressing)
+	if was != "" && was != seen.Annotations[util.RevisionAnnotation] && c != nil && c.Reason == util.NewRSAvailableReason {
+		util.SetDeploymentCondition(&status, *util.NewDeploymentCondition(appsv1.DeploymentProgressing, corev1.ConditionTrue,
+			util.FoundNewRSReason, fmt.Sprintf("Deployment %q is progressing.", seen.Name)))
+	}
+	return status
 }
 
 func (r reportingApps) ReplicaSets(namespace string) typedappsv1.ReplicaSetInterface {

@@ -152,6 +152,26 @@ func testUpdates(t *testing.T) {
 	})
 }
 
+// With Recreate, Kubernetes' controller may never see pods of two versions, which is how it learns of an update.
+func TestARecreatedVersionIsNotCompleteUntilItRuns(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t)
+		defer c.term()()
+		c.deploy("default", "web", 1)
+		recreate := []byte(`{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`)
+		_, err := c.admin.AppsV1().Deployments("default").Patch(t.Context(), "web", types.MergePatchType, recreate, metav1.PatchOptions{})
+		must(t, err)
+		for _, v := range []struct{ name, waits string }{{"1", "CrashLoopBackOff"}, {"2", ""}, {"1", "CrashLoopBackOff"}, {"2", ""}} {
+			c.release("web", v.name, v.waits, "")
+			c.becomes("its pod is there", func(now map[string]version) bool { return now[v.name].pods == 1 })
+			time.Sleep(5 * time.Second)
+			if p := c.progress("web"); (p.Reason == "NewReplicaSetAvailable") != (v.waits == "") {
+				t.Fatalf("version %+v: %+v", v, p)
+			}
+		}
+	})
+}
+
 // says waits until the condition Progressing has these words.
 func (c *cluster) says(name string, status corev1.ConditionStatus, words string) {
 	c.t.Helper()
