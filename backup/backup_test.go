@@ -34,6 +34,7 @@ func keyOf(t *testing.T, text string) *Key {
 }
 
 func TestRoundTrip(t *testing.T) {
+	//lint:ignore SA1019 users have such keys
 	pair, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -73,6 +73,7 @@ func (k *Key) ForReadBack() (*Key, error) {
 		both.addSecret(id, id.Recipient())
 		return both, nil
 	}
+	//lint:ignore SA1019 It has to be of the kind that the user has.
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		return nil, fmt.Errorf("make a key to read the backup back: %w", err)

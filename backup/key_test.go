@@ -49,6 +49,7 @@ func opens(t *testing.T, key *Key, file string) (string, error) {
 }
 
 func pairs(t *testing.T) (secret, public string, pq *age.HybridIdentity) {
+	//lint:ignore SA1019 users have such keys
 	id, err := age.GenerateX25519Identity()
 	if err == nil {
 		pq, err = age.GenerateHybridIdentity()

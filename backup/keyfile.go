@@ -203,6 +203,7 @@ func (k *Key) parseAge(keys []string) error {
 
 func (k *Key) addAge(text string) error {
 	if strings.HasPrefix(text, "age1") {
+		//lint:ignore SA1019 The keys that users have must keep working.
 		all, err := age.ParseRecipients(strings.NewReader(text))
 		for _, r := range all {
 			k.addPublic(r)

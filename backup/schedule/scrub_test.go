@@ -77,6 +77,7 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	s := &site{shelf: &shelf{files: map[string][]byte{}, at: map[string]time.Time{}}, t: t, taker: &taker{}}
+	//lint:ignore SA1019 users have such keys
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -27,6 +27,7 @@ func fixture(t *testing.T, name string) []byte {
 
 func testKeys(t *testing.T) []age.Identity {
 	t.Helper()
+	//lint:ignore SA1019 users have such keys
 	other, _ := age.GenerateX25519Identity()
 	keys, err := age.ParseIdentities(bytes.NewReader(fixture(t, "test.agekey")))
 	if err != nil {

@@ -117,6 +117,7 @@ spec:
 // TestNamespaceComesBack deletes a namespace, and restores it into the cluster that goes on. The restore is interrupted once.
 func TestNamespaceComesBack(t *testing.T) {
 	labtest.Soak(t)
+	//lint:ignore SA1019 users have such keys
 	pair, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 func TestDamageIsFound(t *testing.T) {
 	labtest.Soak(t)
 	disk, repository, dir := t.TempDir(), t.TempDir(), t.TempDir()
+	//lint:ignore SA1019 users have such keys
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

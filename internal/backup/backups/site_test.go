@@ -95,6 +95,7 @@ func TestWalk(t *testing.T) {
 	files := func() []string { all, _ := filepath.Glob(filepath.Dir(dirs[0]) + "/*/rookery-*"); return all }
 	var keys [3][]byte
 	for i := range keys {
+		//lint:ignore SA1019 users have such keys
 		id, _ := age.GenerateX25519Identity()
 		keys[i] = []byte(id.String())
 	}
