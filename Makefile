@@ -232,7 +232,7 @@ bin/gateway-echo.tar: bin/lab test/conformance/go.mod test/conformance/go.sum
 	cd test/conformance && $(GO) build -ldflags '-s -w' -o ../../bin/gateway-echo sigs.k8s.io/gateway-api/conformance/echo-basic
 	bin/lab image $(GATEWAY_IMAGES:%=--name registry.k8s.io/%) --entrypoint /gateway-echo --file /gateway-echo=bin/gateway-echo $@
 
-# The plugins of test/devices. The generic one's go.mod has our versions of what both need, so little is compiled twice.
+# The plugins of test/devices.
 bin/device-plugins.tar: go.mod $(wildcard test/devices/generic/*) bin/lab
 	$(GO) build -ldflags '-s -w' -o bin/sample-device-plugin k8s.io/kubernetes/test/images/sample-device-plugin
 	cd test/devices/generic && $(GO) build -ldflags '-s -w' -o ../../../bin/generic-device-plugin tool
