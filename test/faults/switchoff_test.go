@@ -79,6 +79,7 @@ func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
 	do(start, off...)
 	shows(off[0], "rookery -n hello delete statefulset ledger --ignore-not-found")
 	do(start, left)
+	shows(left, "rookery get nodes -o name", left) // its Node may have stayed Ready
 	shared.AllReady(t, patience)
 	noVolumes(t, left)
 	shared.Agree(t)
