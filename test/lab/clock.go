@@ -17,7 +17,7 @@ import (
 const (
 	loadSeconds = "\x48\x8b\x44\x24\x10"                                             // MOVQ 16(SP), AX
 	loadRest    = "\x48\x8b\x7c\x24\x18\x48\x8b\x0c\x24\x48\x69\xc9\x00\xca\x9a\x3b" // the three instructions after it
-	withoutVDSO = "\x48\xc7\xc0\xe4\x00\x00\x00\x0f\x05"                             // begins what is never run, and so is room
+	withoutVDSO = "\xb8\xe4\x00\x00\x00\x0f\x05"                                     // begins what is never run, and so is room
 	addToAX     = "\x48\x05"
 	jump        = 0xeb
 )
