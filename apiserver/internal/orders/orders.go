@@ -16,6 +16,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/rand"
@@ -122,16 +123,27 @@ func (s Server) find(ctx context.Context, pod *v1.Pod, asked orderwire.Request) 
 		return "", apierrors.NewNotFound(v1.Resource("pods"), pod.Name)
 	case !slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool { return c.Name == container }):
 		return "", apierrors.NewBadRequest(fmt.Sprintf("pod %s has no container %q: name one of its containers", pod.Name, container))
-	case pod.Spec.NodeName == "":
-		return container, nil
 	}
-	node, err := s.Client.CoreV1().Nodes().Get(ctx, pod.Spec.NodeName, metav1.GetOptions{ResourceVersion: "0"})
-	if err == nil && !slices.Contains(node.Status.DeclaredFeatures, podoptions.OrdersFeature) {
-		return "", refusal(http.StatusNotImplemented, "", "its peer "+node.Name+" is too old to act on a single container: upgrade it")
-	} else if err != nil && !apierrors.IsNotFound(err) {
-		return "", err
+	return container, s.checkPeers(ctx, pod)
+}
+
+// checkPeers refuses an order that the pod's peer would never carry out. A pod that is not bound may get any peer, also
+// before its client has seen the order stored.
+func (s Server) checkPeers(ctx context.Context, pod *v1.Pod) error {
+	options := metav1.ListOptions{ResourceVersion: "0"}
+	if pod.Spec.NodeName != "" {
+		options.FieldSelector = fields.OneTermEqualSelector(metav1.ObjectNameField, pod.Spec.NodeName).String()
 	}
-	return container, nil
+	nodes, err := s.Client.CoreV1().Nodes().List(ctx, options)
+	if err != nil {
+		return err
+	}
+	for _, node := range nodes.Items {
+		if !slices.Contains(node.Status.DeclaredFeatures, podoptions.OrdersFeature) {
+			return refusal(http.StatusNotImplemented, "", "peer "+node.Name+" is too old to act on a single container: upgrade it")
+		}
+	}
+	return nil
 }
 
 // store writes an order into the pod, and into the workload what holds for the pod's successors. A failure in between
