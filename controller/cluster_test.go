@@ -162,7 +162,7 @@ func (c *cluster) term() (stop func()) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		err := controller.Run(ctx, controller.Config{
-			ClientConfig: c.server.ClientConfig, Informers: c.server.Informers(), StartInformers: c.server.StartInformers,
+			ClientConfig: c.controllerConfig, Informers: c.server.Informers(), StartInformers: c.server.StartInformers,
 			Members: c.members, RootCA: authority, Tokens: authentication.FixedKeys(c.key).Generator(serviceaccount.LegacyIssuer), CAFile: c.ca.cert, CAKeyFile: c.ca.key, Logger: c.logger, Answers: c.allAnswers,
 			Autoscale: c.autoscaleEvery, Copies: c.copies, Kinds: c.server, FetchImages: c.fetch,
 		})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,11 +49,6 @@ func (c *cluster) progress(name string) *appsv1.DeploymentCondition {
 	d, err := c.admin.AppsV1().Deployments("default").Get(c.t.Context(), name, metav1.GetOptions{})
 	must(c.t, err)
 	return util.GetDeploymentCondition(d.Status, appsv1.DeploymentProgressing)
-}
-
-func (c *cluster) told(reason string) bool {
-	events, err := c.admin.CoreV1().Events("default").List(c.t.Context(), metav1.ListOptions{})
-	return err == nil && slices.ContainsFunc(events.Items, func(e corev1.Event) bool { return e.Reason == reason })
 }
 
 // TestUpdates takes new versions through their steps, while leaders come and go.
@@ -108,7 +102,7 @@ func testUpdates(t *testing.T) {
 	c.step("crash loop", func(t *testing.T) {
 		c.release("web", "4", "CrashLoopBackOff", "")
 		c.becomes("it is taken back", func(v map[string]version) bool {
-			return v["3"] == version{4, 4, -1} && v["4"].pods == 0 && c.told("UpdateUndone")
+			return v["3"] == version{4, 4, -1} && v["4"].pods == 0 && c.event("web", "UpdateUndone")
 		})
 		c.says("web", corev1.ConditionFalse, "has crashed 3 times")
 		c.scale("web", 0)
@@ -139,7 +133,7 @@ func testUpdates(t *testing.T) {
 	})
 	c.step("not possible", func(t *testing.T) {
 		c.release("web", "8", "", `"rookery.io/update":"canary 5%, ","rookery.io/undo":null`)
-		c.becomes("a rolling update, and an event", func(v map[string]version) bool { return v["8"].ready == 4 && c.told("UpdateNotPossible") })
+		c.becomes("a rolling update, and an event", func(v map[string]version) bool { return v["8"].ready == 4 && c.event("web", "UpdateNotPossible") })
 	})
 	c.step("not possible, and undone", func(t *testing.T) {
 		recreate := []byte(`{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`)

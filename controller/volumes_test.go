@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -172,10 +171,4 @@ func TestVolumes(t *testing.T) {
 		_, err := pvs.Get(ctx, list.Items[0].Name, metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
 	})
-}
-
-// event tells whether an object has an event with that reason.
-func (c *cluster) event(name, reason string) bool {
-	list, err := c.admin.CoreV1().Events("default").List(c.t.Context(), metav1.ListOptions{FieldSelector: "involvedObject.name=" + name})
-	return err == nil && slices.ContainsFunc(list.Items, func(e corev1.Event) bool { return e.Reason == reason })
 }
