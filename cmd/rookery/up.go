@@ -143,11 +143,12 @@ func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready
 	if err != nil {
 		return err
 	}
-	warnIfSilent(ctx, engine.Ping, cfg.PodmanSocket, log)
+	// Before the first request: that has systemd start Podman, and give up its socket if a torn file makes that fail.
 	kept := &storage{podman: engine, dir: cfg.DataDir}
 	if err := kept.mendFiles(ctx, log); err != nil {
 		return err
 	}
+	warnIfSilent(ctx, engine.Ping, cfg.PodmanSocket, log)
 	found, addr := preflight(ctx, cfg, engine)
 	if err := check.FirstFatal(found); err != nil {
 		return kept.explain(err)

@@ -201,12 +201,13 @@ func TestInfraImageDamagedByPowerLoss(t *testing.T) {
 	shared.Clear(t)
 }
 
-// Podman's lists are torn in the middle: what stood before the tear is kept.
+// Podman's lists are torn in the middle: what stood before the tear is kept. The list of containers comes first, because
+// Podman 5 does not start with it, and systemd then gives up the socket.
 func TestListsTornByPowerLoss(t *testing.T) {
 	shared.Create(t, fmt.Sprintf(labtest.Plain, "whole"))
 	shared.Create(t, served)
 	shared.WaitReady(t, patience, "whole", "served")
-	for _, list := range labtest.Few(1, "overlay-layers/layers.json", "overlay-containers/containers.json", "overlay-images/images.json") {
+	for _, list := range labtest.Few(1, "overlay-containers/containers.json", "overlay-layers/layers.json", "overlay-images/images.json") {
 		crashed(t, func() {
 			info, err := os.Stat(stored(list))
 			if err != nil {
