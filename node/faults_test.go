@@ -254,6 +254,19 @@ func TestNode(t *testing.T) {
 		if ready().Status != v1.ConditionTrue {
 			t.Errorf("not set right: %+v", ready())
 		}
+		// A leader whose gossip has lost the peer says so again at once.
+		refutations := 0
+		for range 500 {
+			if w.sleep(10 * time.Millisecond); ready().Status == v1.ConditionTrue {
+				refutations++
+				if _, err := w.client.CoreV1().Nodes().UpdateStatus(ctx, node, metav1.UpdateOptions{}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		if w.sleep(time.Second); refutations > 7 || ready().Status != v1.ConditionTrue {
+			t.Errorf("after %d refutations in 5 s: %+v", refutations, ready())
+		}
 		// Podman stops and comes back.
 		w.machine.SetAvailable(false)
 		w.sleep(2 * time.Second)

@@ -36,6 +36,8 @@ type registrar struct {
 	inf  coreinformers.NodeInformer
 	log  *slog.Logger
 	loop *follow.Loop
+	// refuted is when the loop last overwrote the leader's Unknown.
+	refuted time.Time
 
 	mu       sync.Mutex
 	engine   error     // why the engine is not there; nil: it is
@@ -227,7 +229,7 @@ func (r *registrar) ensure(ctx context.Context) error {
 	}
 	want = have.DeepCopy()
 	r.status(want, time.Now())
-	if equality.Semantic.DeepEqual(have.Status, want.Status) {
+	if equality.Semantic.DeepEqual(have.Status, want.Status) || r.refutesTooSoon(have) {
 		return nil
 	}
 	_, _, err = nodeutil.PatchNodeStatus(r.cfg.Client.CoreV1(), types.NodeName(r.cfg.Name), have, want)
@@ -237,6 +239,23 @@ func (r *registrar) ensure(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// refuteEvery paces a dispute with a leader whose gossip has lost this peer although its writes arrive. Each would answer
+// the other at once, with hundreds of writes a second on every peer's disk.
+const refuteEvery = time.Second
+
+// refutesTooSoon tells whether a write over the leader's Unknown has to wait. The loop comes back when it need not.
+func (r *registrar) refutesTooSoon(node *v1.Node) bool {
+	if !hasCondition(&node.Status, v1.NodeReady, v1.ConditionUnknown) {
+		return false
+	}
+	if wait := refuteEvery - time.Since(r.refuted); wait > 0 {
+		r.loop.Within(wait)
+		return true
+	}
+	r.refuted = time.Now()
+	return false
 }
 
 func (r *registrar) patch(ctx context.Context, have, want *v1.Node) (*v1.Node, error) {
