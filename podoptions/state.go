@@ -115,6 +115,7 @@ func ended(status string, end *v1.ContainerStateTerminated) State {
 func Done(pod *v1.Pod) bool {
 	return len(pod.Spec.Containers) > 0 && !slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool {
 		state := StateOf(pod, c.Name)
-		return !state.Stopped && (!state.Stays || state.ExitCode != 0)
+		heldBack := pod.Spec.NodeName == "" && state.Pending.Halts() // no peer has to confirm that
+		return !state.Stopped && !heldBack && (!state.Stays || state.ExitCode != 0)
 	})
 }
