@@ -100,7 +100,7 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 	edit := fmt.Sprintf("correct the annotation: `rookery -n %s edit pvc %s`", claim.Namespace, claim.Name)
 	if err := volume.CheckClaim(claim); err != nil {
 		all = append(all, admin.Problem{ID: "claim/" + name + "/settings",
-			What: alias.Called(claim) + " has an invalid setting, so the default applies: " + strings.ReplaceAll(err.Error(), "\n",
+			What: alias.Called(claim) + " has an invalid setting, which is ignored: " + strings.ReplaceAll(err.Error(), "\n",
 				"; "), Do: edit})
 	}
 	if err := s.CheckSchedule(claim); err != nil {
