@@ -158,6 +158,12 @@ func (w *world) live() {
 // patience is how long it may take after the last fault until all pods run, and all copies are in sync.
 const patience = 90 * time.Second
 
+// revivedFromOlder tells whether a person has made a claim of kept data of which another peer has a later snapshot. Only
+// that person can say which is meant.
+func (w *world) revivedFromOlder(name string, primary *machine) bool {
+	return slices.Contains(w.revived, name) && len(Newer(primary.look(), name)) > 0
+}
+
 // mend ends the faults, perhaps but for one machine that stays off. Then all has to be well without a person, unless
 // status says that it waits for one, and has a reason to.
 func (w *world) mend() {
@@ -189,7 +195,7 @@ func (w *world) mend() {
 		// A person looks.
 		for name, risk := range w.risks() {
 			r, primary := w.objects[name].record, w.machine(w.objects[name].record.Primary())
-			if risk.Waits && primary != off && !primary.removed && primary.wiped < 0 && !w.anyWiped() {
+			if risk.Waits && primary != off && !primary.removed && primary.wiped < 0 && !w.anyWiped() && !w.revivedFromOlder(name, primary) {
 				w.fail("%s waits for a person without a reason: %s", r.Name, risk.What)
 			}
 		}
