@@ -61,21 +61,22 @@ var rooms = map[string][]string{
 // annexes lists the packages that may import more than their own room may: rooms, or single packages. They run their
 // room on a peer, or are clients of a running cluster.
 var annexes = map[string][]string{
-	"alert/feed":            {"follow"},                                                                       // its settings are objects of the API
-	"backup/backuptest":     {"cluster", "volume"},                                                            // an identity and volumes to save
-	"backup/internal/needs": {"compose"},                                                                      // a project that is down still needs its images
-	"backup/rebuild":        {"cluster", "keyring", "raftstore", "volume", "internal/apiserver/accounts"},     // writes all that a first peer has
-	"backup/restore":        {"blobstore", "cluster", "keyring", "raftstore", "rollout", "sharing", "volume"}, // checks each part of a backup
-	"backup/save":           {"blobstore", "keyring", "volume"},                                               // stores the files of volumes, and checks the keys
-	"backup/schedule":       {"blobstore", "raftstore"},                                                       // where backups go; the record of how that went
-	"backup/take":           {"cluster", "keyring", "raftstore", "volume"},                                    // identity, keys, state and volumes are in a backup
-	"delivery/supervise":    {"raftstore"},                                                                    // reads Sources without an informer
-	"fence/lease":           {"cluster", "raftstore", "runtime", "volume"},                                    // who leads; which pods need a lease
-	"keyring/exchange":      {"cluster"},                                                                      // which peers may have the keys
-	"network/routes":        {"cluster", "raftstore"},                                                         // routes follow the peer records and gossip
-	"rollout/traffic":       {"balance", "follow"},                                                            // shares of connections, from ReplicaSets
-	"volume/freeze":         {"runtime"},                                                                      // pods are frozen for a snapshot
-	"volume/transfer":       {"blobstore"},                                                                    // archives are stored elsewhere
+	"alert/feed":                 {"follow"},                                                                       // its settings are objects of the API
+	"backup/backuptest":          {"cluster", "volume"},                                                            // an identity and volumes to save
+	"backup/internal/incomplete": {"keyring"},                                                                      // a backup needs the keys of its Secrets
+	"backup/internal/needs":      {"compose"},                                                                      // a project that is down still needs its images
+	"backup/rebuild":             {"cluster", "keyring", "raftstore", "volume", "internal/apiserver/accounts"},     // writes all that a first peer has
+	"backup/restore":             {"blobstore", "cluster", "keyring", "raftstore", "rollout", "sharing", "volume"}, // checks each part of a backup
+	"backup/save":                {"blobstore", "volume"},                                                          // stores the files of volumes
+	"backup/schedule":            {"blobstore", "raftstore"},                                                       // where backups go; the record of how that went
+	"backup/take":                {"cluster", "keyring", "raftstore", "volume"},                                    // identity, keys, state and volumes are in a backup
+	"delivery/supervise":         {"raftstore"},                                                                    // reads Sources without an informer
+	"fence/lease":                {"cluster", "raftstore", "runtime", "volume"},                                    // who leads; which pods need a lease
+	"keyring/exchange":           {"cluster"},                                                                      // which peers may have the keys
+	"network/routes":             {"cluster", "raftstore"},                                                         // routes follow the peer records and gossip
+	"rollout/traffic":            {"balance", "follow"},                                                            // shares of connections, from ReplicaSets
+	"volume/freeze":              {"runtime"},                                                                      // pods are frozen for a snapshot
+	"volume/transfer":            {"blobstore"},                                                                    // archives are stored elsewhere
 
 	"internal/backup/backups":     {"blobstore", "keyring", "raftstore", "volume", "internal/apiserver/reply"}, // stores and serves the schedule
 	"internal/backup/rehearsal":   {"cluster", "keyring", "raftstore", "internal/apiserver/reply"},             // finds the peers of a backup; serves the promotion

@@ -17,7 +17,11 @@ const (
 	maxWork = 18
 )
 
-// Key encrypts backups, and opens them. nil is none.
+// ErrNoKey refuses to store a backup without encryption.
+var ErrNoKey = errors.New("a backup has the cluster's keys and must be encrypted: " +
+	"run `rookery backup schedule DESTINATION`, which creates a passphrase for all backups")
+
+// Key encrypts backups, and opens them. nil is none, which opens the unencrypted backups of earlier versions.
 type Key struct {
 	kind       string // in words
 	passphrase bool
@@ -59,8 +63,12 @@ func (k *Key) Or(former *Key) *Key {
 }
 
 // ForReadBack returns a key that encrypts to all whom k does, and can open what it has encrypted. For a public key that
-// takes one more recipient, whose secret key is made here and never leaves the memory.
+// takes one more recipient, whose secret key is made here and never leaves the memory. Every backup that is stored is
+// encrypted with such a key, so a nil k is [ErrNoKey].
 func (k *Key) ForReadBack() (*Key, error) {
+	if k == nil {
+		return nil, ErrNoKey
+	}
 	if !k.Public() {
 		return k, k.CanEncrypt()
 	}

@@ -111,16 +111,16 @@
 #ingress-acme-dns-resolvers: [192.168.1.1]     # that see the DNS as the issuer does. Default: referrals are followed
 #ingress-access-log: /var/log/rookery-ingress.log   # Default: none
 
-# Backups of the cluster's state and identity, made by the leader; the same on every peer. A directory that every
+# Encrypted backups of the whole site, made by the leader; the same on every peer. A directory that every
 # peer has, such as an NFS mount, or a bucket: s3://BUCKET/PREFIX?endpoint=https://HOST:PORT, with the keys in
 # AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY of the daemon's environment. Default: none.
 #backup-to: /mnt/nas/rookery
 #backup-every: 24h
 #backup-keep: 7
-#backup-key-file: /etc/rookery/backup.key    # a passphrase, or the public key of age-keygen. Default: not encrypted
-# Whether the keys of Secrets are in backups: in encrypted ones (auto), in all, or in none, where you keep a copy elsewhere.
-#backup-secrets-keys: auto    # "yes", "no"
-#backup-volumes: true         # have the files of all volumes, too. Default: false
+# A passphrase, or the public key of age-keygen. Default: a passphrase that `rookery backup schedule --show-key` prints.
+#backup-key-file: /etc/rookery/backup.key
+#backup-secrets-keys: auto    # has no effect: every backup has the keys of Secrets
+#backup-volumes: true         # false leaves out the files of volumes
 # Or send only what changed in them, to a restic repository: a directory that every peer has, s3:https://HOST/BUCKET,
 # sftp:USER@HOST:/PATH or rest:https://HOST/PATH. Every peer needs restic. Default: none.
 #backup-restic: /mnt/nas/restic

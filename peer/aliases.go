@@ -19,16 +19,6 @@ import (
 // Backups are made by the leader. The zero value makes none.
 type Backups = schedule.Settings
 
-// SecretsKeys is where the keys of Secrets are in relation to backups.
-type SecretsKeys = schedule.SecretsKeys
-
-// The empty one is KeysAuto.
-const (
-	KeysAuto   = schedule.KeysAuto
-	KeysInside = schedule.KeysInside
-	KeysApart  = schedule.KeysApart
-)
-
 // AllVolumes stands for every claim in [VolumesOf].
 const AllVolumes = take.AllVolumes
 

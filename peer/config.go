@@ -109,7 +109,7 @@ func Defaults() Config {
 		},
 		DNS:     dnsserver.Config{Domain: identity.DefaultSettings().Domain, LAN: dnsserver.LAN{Rate: 100}},
 		Ingress: ingress.Config{HTTP: 80, HTTPS: 443, Timeout: time.Minute},
-		Backups: Backups{Every: 24 * time.Hour, Keep: 7},
+		Backups: Backups{Every: 24 * time.Hour, Keep: 7, Volumes: true},
 	}
 }
 

@@ -25,7 +25,7 @@ func (c *Contents) Gaps() (all []Gap) {
 			all = append(all, Gap{fmt.Sprintf(what, printable.Line(strings.Join(names, ", "))), do, harmless})
 		}
 	}
-	add(c.Aliases.AllIn("", c.Unsaved), "the files of %s", "`rookery backup save --volumes` saves them", false)
+	add(c.Aliases.AllIn("", c.Unsaved), "the files of %s", "`rookery backup save` saves them", false)
 	add(c.Aliases.AllIn("", c.OnShares), "the files of %s, which are on a NAS", "Back them up there", false)
 	add(c.HostPaths, "the files in %s, which stay on their machines", "Back them up there, or make them live folders", false)
 	add(c.sourceDirs, "the directories %s, which Sources follow", "What they have applied is there", true)
@@ -41,7 +41,7 @@ func (c *Contents) Gaps() (all []Gap) {
 			built = append(built, image.String())
 		}
 	}
-	add(unsaved, "the images %s, which no registry may have", "`rookery backup save --volumes` saves them", false)
+	add(unsaved, "the images %s, which no registry may have", "`rookery backup save` saves them", false)
 	add(c.Images.Missing, "the images %s, which workloads name and no peer had", "`rookery image load FILE` loads them", false)
 	add(c.Images.Unasked, "images that only %s had, which did not answer", "Save again when `rookery status` is well", false)
 	add(built, "the build contexts of %s, unless they are live folders", "The built images are there", true)

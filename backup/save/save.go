@@ -6,27 +6,27 @@ package save
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/go-units"
 
+	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/internal/incomplete"
 	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/blobstore"
-	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // Cluster is the one that is saved.
 type Cluster interface {
-	// Backup returns the state and the identity, and the keys of Secrets if keys is set.
-	Backup(ctx context.Context, keys bool) (*backup.Backup, error)
+	// Backup returns the state and the identity, and the keys of Secrets.
+	Backup(ctx context.Context) (*backup.Backup, error)
 	Volumes(ctx context.Context) ([]inventory.Volume, error)
 	// ReadVolume returns a tar archive of a PersistentVolume's files, which the caller closes.
 	ReadVolume(ctx context.Context, volume string) (io.ReadCloser, error)
@@ -45,9 +45,8 @@ type Saver struct {
 
 // Request says what to save, and where.
 type Request struct {
-	To          string      // a directory, or s3://BUCKET/PREFIX
-	Key         *backup.Key // nil: the file is not encrypted
-	SecretsKeys bool        // the keys of Secrets go into the file
+	To  string      // a directory, or s3://BUCKET/PREFIX
+	Key *backup.Key // required
 	// Volumes picks those whose files are saved; nil: none.
 	Volumes func(all []inventory.Volume) ([]backup.Volume, error)
 	// Named are the claims (NAMESPACE/NAME) that were asked for by name. The backup lacks one that is deleted while it
@@ -69,24 +68,13 @@ type Saved struct {
 	Contents *restore.Contents
 }
 
-// Lacking is an error that names the volumes, images and keys which were to be in the backup and cannot be restored from it.
+// Lacking returns why the backup is incomplete, or nil if it is not.
 func (s *Saved) Lacking() error {
-	if s.Contents == nil {
-		return errors.Join(s.Backup.Lacking(), s.lackingKeys())
+	b := *s.Backup
+	if s.Contents != nil {
+		b.Volumes, b.Images = s.Contents.Volumes, s.Contents.Images
 	}
-	return errors.Join(s.Contents.Lacking(), s.lackingKeys())
-}
-
-func (s *Saved) lackingKeys() error {
-	if len(s.Backup.Keys) == 0 { // the user keeps them apart
-		return nil
-	}
-	keys, err := keyring.Decode(s.Backup.Keys)
-	if lacking := keyring.Lacking(s.Backup.SecretsKeys, keys); err == nil && len(lacking) > 0 {
-		return fmt.Errorf("the Secrets in the backup cannot be read: the peer that made it lacks their key %s. "+
-			"Save again on another peer; `rookery status` says how this one gets the key", strings.Join(lacking, ", "))
-	}
-	return err
+	return incomplete.Why(&b)
 }
 
 // Save makes a backup, and never replaces a file. A volume that cannot be read is no error here: see [Saved.Lacking].
@@ -99,9 +87,12 @@ func (s Saver) Save(ctx context.Context, r Request) (*Saved, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.awaitSettled(ctx, r); err != nil {
+		return nil, err
+	}
 	var b *backup.Backup
 	name, err := blobstore.FreeName(ctx, store, func() (_ string, err error) {
-		if b, err = s.Cluster.Backup(ctx, r.SecretsKeys); err != nil {
+		if b, err = s.Cluster.Backup(ctx); err != nil {
 			return "", err
 		}
 		return b.Name(key), nil
@@ -134,6 +125,32 @@ func (s Saver) Save(ctx context.Context, r Request) (*Saved, error) {
 		}
 	}
 	return saved, nil
+}
+
+// A backup waits so long for the end of an update or a restore, and looks so often. Somebody waits for the command.
+const updatePatience, updatePoll = 3 * time.Minute, time.Second
+
+// awaitSettled waits while one of the request's volumes is in an update or a restore. If that takes too long the backup
+// is made all the same, for the other volumes, and is incomplete.
+func (s Saver) awaitSettled(ctx context.Context, r Request) error {
+	for waited := time.Duration(0); r.Volumes != nil && waited < updatePatience; waited += updatePoll {
+		all, err := s.Cluster.Volumes(ctx)
+		if err != nil {
+			return fmt.Errorf("list volumes: %w", err)
+		}
+		chosen, err := r.Volumes(all)
+		i := slices.IndexFunc(chosen, func(v backup.Volume) bool { return v.Unsettled != "" })
+		if err != nil || i < 0 {
+			return err
+		}
+		if waited == 0 {
+			fmt.Fprintf(s.Out, "Waiting for the end of %s of claim %s\n", chosen[i].Unsettled, chosen[i].Shown())
+		}
+		if !backoff.Sleep(ctx, updatePoll) {
+			return context.Cause(ctx)
+		}
+	}
+	return nil
 }
 
 // addVolumes has the files of the request's volumes be read when the backup is written.

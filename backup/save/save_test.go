@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"filippo.io/age"
 
@@ -28,7 +31,7 @@ type cluster struct {
 	state []byte // nil: a real one
 }
 
-func (c cluster) Backup(context.Context, bool) (*backup.Backup, error) {
+func (c cluster) Backup(context.Context) (*backup.Backup, error) {
 	b := backuptest.New(c.t, "a", "b")
 	if b.Volumes, b.Files = nil, nil; c.state != nil {
 		b.State = c.state
@@ -70,6 +73,8 @@ func keyOf(t *testing.T, text string) *backup.Key {
 	return key
 }
 
+func newKey(t *testing.T) *backup.Key { return keyOf(t, "correct horse") }
+
 func TestSavedWithAPublicKeyIsReadBack(t *testing.T) {
 	//lint:ignore SA1019 users have such keys
 	pair, err := age.GenerateX25519Identity()
@@ -104,7 +109,7 @@ func TestDeletedVolumeFailsOnlyIfItWasNamed(t *testing.T) {
 	}
 	for _, named := range [][]string{nil, {"shop/b"}} {
 		s := Saver{Cluster: cluster{t: t, gone: "pv-b"}, Out: io.Discard}
-		saved, err := s.Save(t.Context(), Request{To: dir, Volumes: every, Named: named})
+		saved, err := s.Save(t.Context(), Request{To: dir, Key: newKey(t), Volumes: every, Named: named})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,16 +124,13 @@ func TestDeletedVolumeFailsOnlyIfItWasNamed(t *testing.T) {
 
 func TestFileThatCannotBeRestoredIsAnError(t *testing.T) {
 	s := Saver{Cluster: cluster{t: t, state: []byte("no state")}, Out: io.Discard}
-	if _, err := s.Save(t.Context(), Request{To: t.TempDir()}); !strings.Contains(fmt.Sprint(err), "do not rely on that file") {
+	if _, err := s.Save(t.Context(), Request{To: t.TempDir(), Key: newKey(t)}); !strings.Contains(fmt.Sprint(err), "do not rely on that file") {
 		t.Error(err)
 	}
 }
 
 func TestABackupOfAPeerWithoutTheKeyOfSecretsIsLacking(t *testing.T) {
 	saved := &Saved{Backup: &backup.Backup{Info: backup.Info{SecretsKeys: []string{"k1"}}}}
-	if err := saved.Lacking(); err != nil {
-		t.Errorf("with the keys kept apart: %v", err)
-	}
 	var err error
 	if saved.Backup.Keys, err = keyring.Encode(nil); err != nil {
 		t.Fatal(err)
@@ -159,11 +161,62 @@ func (c *updated) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 
 func TestTheFileSaysWhatWasSavedDuringAnUpdate(t *testing.T) {
 	s := Saver{Cluster: &updated{cluster: cluster{t: t}}, Out: io.Discard}
-	saved, err := s.Save(t.Context(), Request{To: t.TempDir(), Volumes: every})
+	saved, err := s.Save(t.Context(), Request{To: t.TempDir(), Key: newKey(t), Volumes: every})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := saved.Contents.Doubts(); len(got) != 1 || !strings.Contains(got[0], "shop/b was saved during an update") {
 		t.Errorf("got %q", got)
+	}
+	if saved.Lacking() == nil {
+		t.Error("the backup counts as good")
+	}
+}
+
+func TestABackupWaitsForAnUpdate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for lasts, want := range map[time.Duration]time.Duration{time.Minute: time.Minute, time.Hour: updatePatience} {
+			began := time.Now()
+			r := Request{Volumes: func([]inventory.Volume) (chosen []backup.Volume, _ error) {
+				if time.Since(began) < lasts {
+					chosen = append(chosen, backup.Volume{Unsettled: "an update"})
+				}
+				return chosen, nil
+			}}
+			err := Saver{Cluster: cluster{t: t}, Out: io.Discard}.awaitSettled(t.Context(), r)
+			if waited := time.Since(began); err != nil || waited != want {
+				t.Errorf("for an update of %s it waited %s: %v", lasts, waited, err)
+			}
+		}
+	})
+}
+
+func TestNothingIsWrittenWithoutAKey(t *testing.T) {
+	dir := t.TempDir()
+	_, err := Saver{Cluster: cluster{t: t}, Out: io.Discard}.Save(t.Context(), Request{To: dir, Volumes: every})
+	if left, _ := os.ReadDir(dir); !errors.Is(err, backup.ErrNoKey) || len(left) > 0 {
+		t.Errorf("%v, and there is %v", err, left)
+	}
+}
+
+// The guide shows this with the program age, which the library stands in for.
+func TestAVolumeIsExtractedWithoutRookery(t *testing.T) {
+	dir := t.TempDir()
+	saved, err := Saver{Cluster: cluster{t: t}, Out: io.Discard}.Save(t.Context(),
+		Request{To: dir, Key: keyOf(t, "correct horse"), Volumes: every})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, unread := os.ReadFile(filepath.Join(dir, saved.Name))
+	passphrase, err := age.NewScryptIdentity("correct horse")
+	if err := errors.Join(unread, err); err != nil {
+		t.Fatal(err)
+	}
+	extract := exec.CommandContext(t.Context(), "sh", "-c", `zstd -dc | tar xO --wildcards "volumes/pv-b/tar-*" | tar xO`)
+	if extract.Stdin, err = age.Decrypt(bytes.NewReader(file), passphrase); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := extract.CombinedOutput(); err != nil || string(out) != "pv-b" {
+		t.Errorf("%q, %v", out, err)
 	}
 }

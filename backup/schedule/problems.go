@@ -2,8 +2,12 @@ package schedule
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/backup"
 )
 
 // backupTime is how long a backup may take at least before it is overdue.
@@ -41,13 +45,12 @@ func (s *Scheduler) problems() (all []Problem) {
 	if all = s.resticProblems(); to.To == "" {
 		return all
 	}
-	if to.Key == nil && to.SecretsKeys == KeysAuto {
+	if to.KeyUnshown {
 		all = append(all, Problem{
 			ID: "backup/keys",
-			What: fmt.Sprintf("the backups in %s do not have the keys of the Secrets: "+
-				"if all machines are lost, so are the Secrets", to.To),
-			Do: "set backup-key-file, which encrypts the backups and puts the keys into them; " +
-				"or keep elsewhere what `rookery backup keys` prints, and set `backup-secrets-keys: \"no\"`",
+			What: fmt.Sprintf("only the cluster has the passphrase of the backups in %s: "+
+				"if all machines are lost, they cannot be restored", to.To),
+			Do: "run `rookery backup schedule --show-key`, and keep the passphrase outside the cluster",
 		})
 	}
 	if problem := s.trouble(); problem != nil {
@@ -55,9 +58,27 @@ func (s *Scheduler) problems() (all []Problem) {
 		all = append(all, *problem)
 	}
 	if l, err := readLedger(s.cfg.Store); err == nil { // else the leader writes it anew
-		all = append(all, l.problems(to.To)...)
+		all = slices.Concat(all, l.problems(to.To), l.unencrypted(to))
 	}
 	return all
+}
+
+// unencrypted reports the backups at the destination that earlier versions wrote without a key. Their deletion is
+// advised only when the user can open the newer ones.
+func (l ledger) unencrypted(to Settings) []Problem {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(l.Files)), func(name string) bool {
+		return strings.HasSuffix(name, backup.Encrypted) || l.Files[name].Flaw == vanished
+	})
+	if len(names) == 0 || to.KeyUnshown || !strings.HasSuffix(l.Place, to.To) {
+		return nil
+	}
+	return []Problem{{
+		ID: "backup/unencrypted",
+		What: fmt.Sprintf("%s has unencrypted backups (%d, such as %s): whoever reads one can become an administrator",
+			to.To, len(names), names[0]),
+		Do: "verify an encrypted backup, delete the files that end with " + backup.Suffix +
+			", and run `rookery backup schedule --now`. If others could read them, run `rookery rotate ca`",
+	}}
 }
 
 // problems is that backups at a destination are damaged or gone.

@@ -21,11 +21,9 @@ func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, l ledger, 
 	r, err := s.note(ctx, func(r *record) {
 		r.reconcile(l.good(earlier), b.Info)
 		r.Served, r.Tried = s.cfg.Settings.Request, s.cfg.Settings.Request
-		flaws := b.Doubts()
-		if lacks := b.Lacking(); lacks != nil {
-			flaws = append(flaws, lacks.Error())
-		}
-		if r.Last, r.Failed, r.Lacks = b.Made, "", strings.Join(flaws, "\n"); r.Lacks != "" {
+		r.Last, r.Failed, r.Lacks = b.Made, "", ""
+		if why := incomplete.Why(b); why != nil {
+			r.Lacks = why.Error()
 			s.cfg.Log.Error("the backup is not whole", "component", "backup", "err", r.Lacks)
 			r.Incomplete++
 		} else if r.Whole, r.Incomplete = name, 0; s.cfg.Settings.SavesVolumes() {
@@ -72,8 +70,12 @@ func (s *Scheduler) expire(ctx context.Context, store blobstore.Store, r record,
 }
 
 // spares tells whether a backup is within the time that Keep intervals cover. Requested backups come between the
-// regular ones, and must not push out last week's.
+// regular ones, and must not push out last week's. An unencrypted backup of an earlier version is also spared while
+// the newer ones could not be opened after the loss of the cluster.
 func (to Settings) spares(name string, newest backup.Info) bool {
+	if to.KeyUnshown && !strings.HasSuffix(name, backup.Encrypted) {
+		return true
+	}
 	newest.Made = time.Unix(newest.Made.Unix()-int64(to.Keep-1)*int64(to.Every.Seconds()), 0)
 	return to.Request != "" && name > newest.Name(nil)
 }

@@ -100,6 +100,9 @@ func retryIn(err error) time.Duration {
 // backUp makes a backup if it is time for one, and deletes the oldest. next is how long the one after that can wait.
 func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) {
 	to := s.cfg.Settings
+	if to.Key == nil && s.cfg.Site != nil {
+		return retryAfter, s.cfg.Site.CreateKey(ctx) // the changed settings start a new run
+	}
 	if err := to.Key.CanEncrypt(); err != nil {
 		return 0, err
 	}
@@ -174,7 +177,7 @@ func (s *Scheduler) postpone(ctx context.Context) bool {
 // save takes a backup and stores it.
 func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Backup, error) {
 	to := s.cfg.Settings
-	b, err := s.cfg.Taker.Take(ctx, to.SecretsKeys.In(to.Key != nil))
+	b, err := s.cfg.Taker.Take(ctx, true)
 	if err != nil {
 		return nil, err
 	}
@@ -196,13 +199,13 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 	if err != nil {
 		return nil, err
 	}
-	if b.Lacking() != nil {
+	if incomplete.Why(b) != nil {
 		if err := incomplete.Mark(ctx, store, b.Name(to.Key), b.Volumes); err != nil {
 			s.cfg.Log.Warn("backups", "err", err)
 		}
 	}
 	s.cfg.Log.Info("backup made", "component", "backup", "to", to.To, "name", b.Name(to.Key), "revision", b.Revision,
-		"verified", verified, "key", to.keyKind())
+		"verified", verified, "key", to.Key.String())
 	return b, nil
 }
 

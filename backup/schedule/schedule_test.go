@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"filippo.io/age"
+
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/internal/incomplete"
 	"github.com/rundigitalplatform/rookery/backup/save"
@@ -27,6 +29,7 @@ type taker struct {
 	island  bool
 	damaged error
 	volumes []backup.Volume // as they are read back
+	keys    []string        // that the Secrets need, and the backup lacks
 }
 
 func (*taker) ClusterID() (string, error)                       { return "ab", nil }
@@ -35,6 +38,7 @@ func (*taker) AddVolumes(context.Context, *backup.Backup) error { return nil }
 func (f *taker) Take(context.Context, bool) (*backup.Backup, error) {
 	f.made++
 	info := backup.Info{Cluster: "ab", Made: time.Date(2026, 1, 1, 0, f.made, 0, 0, time.UTC), Island: f.island}
+	info.SecretsKeys = f.keys
 	return &backup.Backup{Info: info, State: []byte("state")}, nil
 }
 
@@ -44,8 +48,17 @@ func (f *taker) readBack(context.Context, blobstore.Store, string, *backup.Key) 
 
 // newScheduler keeps one backup, and one is always due.
 func newScheduler(t *testing.T, f *taker) *Scheduler {
+	//lint:ignore SA1019 users have such keys
+	id, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := backup.ParseKey([]byte(id.Recipient().String()), "key")
+	if err != nil {
+		t.Fatal(err)
+	}
 	return New(Config{
-		Settings: Settings{To: t.TempDir(), Every: time.Nanosecond, Keep: 1, SecretsKeys: KeysApart},
+		Settings: Settings{To: t.TempDir(), Every: time.Nanosecond, Keep: 1, Key: key},
 		Taker:    f, ReadBack: f.readBack, Store: raftstore.NewMemory(), Log: slog.New(slog.DiscardHandler),
 	})
 }
@@ -66,6 +79,7 @@ func TestOnlyAWholeBackupReplacesAWholeOne(t *testing.T) {
 		{taker{volumes: []backup.Volume{{Claim: "shop/data", Damaged: "a file"}}}, false, "2 6"},
 		{taker{}, false, "7"},
 		{taker{volumes: []backup.Volume{{Claim: "shop/data", Unsettled: "an update"}}}, false, "7 8"},
+		{taker{keys: []string{"k1"}}, false, "7 9"},
 	} {
 		*f, f.made = step.taker, i
 		_, failed := s.backUp(t.Context())
@@ -117,7 +131,7 @@ func TestARestoredClusterDeletesNoWholeBackup(t *testing.T) {
 	}
 }
 
-// Without backup-volumes, a backup counts as whole although it has no files.
+// With backup-volumes: false, a backup counts as whole although it has no files.
 func TestNothingIsDeletedWhileAVolumeAwaitsItsFiles(t *testing.T) {
 	s := newScheduler(t, &taker{})
 	s.cfg.Restoring = func(context.Context) (bool, error) { return true, nil }
@@ -140,7 +154,7 @@ func TestANewLeaderWaitsUntilABackupIsDue(t *testing.T) {
 func TestAFailureBecomesAProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScheduler(t, &taker{island: true})
-		s.cfg.Settings.SecretsKeys = KeysAuto
+		s.cfg.Settings.KeyUnshown = true
 		go s.Lead(t.Context())
 		synctest.Wait()
 		got := s.Problems()
@@ -190,7 +204,7 @@ func TestARestoredClusterAndTheLostOneLeaveEachOthersBackups(t *testing.T) {
 	restored.cfg.Settings.Every = time.Nanosecond
 	backUps(t, restored, 1)
 	backUps(t, lost, 1)
-	want := []string{"rookery-ab-20260101-000300-scheduled.5e.tar.zst", "rookery-ab-20260101-000400-scheduled.tar.zst"}
+	want := []string{"rookery-ab-20260101-000300-scheduled.5e.tar.zst.age", "rookery-ab-20260101-000400-scheduled.tar.zst.age"}
 	if got, err := fs.Glob(os.DirFS(lost.cfg.Settings.To), "*"); err != nil || !slices.Equal(got, want) {
 		t.Errorf("there is %q, %v", got, err)
 	}
@@ -231,6 +245,25 @@ func TestAnIncompleteBackupIsMarkedForAsLongAsItIsKept(t *testing.T) {
 	}
 	if left, err := os.ReadDir(s.cfg.Settings.To); err != nil || len(left) != 1 {
 		t.Errorf("left: %v, %v", left, err)
+	}
+}
+
+func TestUnencryptedBackupsStayUntilThePassphraseIsShown(t *testing.T) {
+	s := newScheduler(t, &taker{})
+	to := &s.cfg.Settings
+	scheduled, manual := backup.Info{Cluster: "ab", Scheduled: true}.Name(nil), backup.Info{Cluster: "ab"}.Name(nil)
+	for _, name := range []string{scheduled, manual} {
+		if err := os.WriteFile(filepath.Join(to.To, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, want := range []string{"backup/keys", "backup/unencrypted"} {
+		to.KeyUnshown = want == "backup/keys"
+		names := backUps(t, s, 2)
+		found := slices.DeleteFunc(s.Problems(), func(p Problem) bool { return p.Hidden })
+		if slices.Contains(names, scheduled) != to.KeyUnshown || len(found) != 1 || found[0].ID != want {
+			t.Errorf("want %s: there is %q, and %+v", want, names, found)
+		}
 	}
 }
 

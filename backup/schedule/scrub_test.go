@@ -17,8 +17,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"filippo.io/age"
-
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/blobstore"
@@ -77,17 +75,8 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	s := &site{shelf: &shelf{files: map[string][]byte{}, at: map[string]time.Time{}}, t: t, taker: &taker{}}
-	//lint:ignore SA1019 users have such keys
-	id, err := age.GenerateX25519Identity()
-	if err != nil {
-		t.Fatal(err)
-	}
-	key, err := backup.ParseKey([]byte(id.Recipient().String()), "key")
-	if err != nil {
-		t.Fatal(err)
-	}
 	s.Scheduler = newScheduler(t, s.taker)
-	s.cfg.Settings = Settings{To: "s3://backups", Store: s.shelf, Every: day, Keep: 3, Key: key}
+	s.cfg.Settings = Settings{To: "s3://backups", Store: s.shelf, Every: day, Keep: 3, Key: s.cfg.Settings.Key}
 	s.leadFor(2*day + time.Hour)
 	return s
 }

@@ -13,10 +13,11 @@ import (
 type Settings struct {
 	To    string // see blobstore.Open; "": none is made
 	Every time.Duration
-	Keep  int         // older ones are deleted; those made by hand neither count nor go
-	Key   *backup.Key // nil: they are not encrypted
-	// SecretsKeys says whether the keys of Secrets are in them.
-	SecretsKeys SecretsKeys
+	Keep  int // older ones are deleted; those made by hand neither count nor go
+	// Key encrypts them. While it is nil none is made: see [Site.CreateKey].
+	Key *backup.Key
+	// KeyUnshown means that Key is a created passphrase which no user has seen, so only the cluster has it.
+	KeyUnshown bool
 	// Volumes has them have the files of all volumes.
 	Volumes bool
 	// Restic gets the files of all volumes instead, if it has an address.
@@ -35,27 +36,9 @@ type Site interface {
 	Settings() (Settings, error)
 	// Watch runs f with a channel that gets a value whenever they may have changed.
 	Watch(ctx context.Context, f func(context.Context, <-chan struct{}) error) error
+	// CreateKey gives settings that have no Key a random passphrase.
+	CreateKey(ctx context.Context) error
 }
 
 // SavesVolumes tells whether the files of volumes are saved, in either way.
 func (to Settings) SavesVolumes() bool { return to.Volumes || to.Restic.Address != "" }
-
-// SecretsKeys is where the keys of Secrets are in relation to backups.
-type SecretsKeys string
-
-// The empty one is KeysAuto.
-const (
-	KeysAuto   SecretsKeys = ""    // in backups that are encrypted
-	KeysInside SecretsKeys = "yes" // in all
-	KeysApart  SecretsKeys = "no"  // in none: the user keeps them elsewhere
-)
-
-// In tells whether the keys go into a backup.
-func (s SecretsKeys) In(encrypted bool) bool { return s == KeysInside || s == KeysAuto && encrypted }
-
-func (to Settings) keyKind() string {
-	if to.Key == nil {
-		return "none"
-	}
-	return to.Key.String()
-}

@@ -26,21 +26,20 @@ type backupConfig struct {
 	Every   time.Duration
 	Keep    int
 	KeyFile string
-	// SecretsKeys is a peer.SecretsKeys, or "auto".
-	SecretsKeys string
-	Volumes     bool
+	Volumes bool
 
 	Restic, ResticPasswordFile string
 	ResticAppendOnly           bool
 }
 
 func (c *backupConfig) flags(f *pflag.FlagSet) {
-	f.StringVar(&c.To, "backup-to", "", "where the leader keeps backups of the cluster's state: a directory, such as an NFS mount that every peer has, or s3://BUCKET/PREFIX; the same on every peer")
+	f.StringVar(&c.To, "backup-to", "", "where the leader keeps backups: a directory, such as an NFS mount that every peer has, or s3://BUCKET/PREFIX; the same on every peer")
 	f.Var(cli.DurationOrZero(&c.Every, 24*time.Hour), "backup-every", "how often it makes one, such as 6h or 1d")
 	f.IntVar(&c.Keep, "backup-keep", 7, "how many there are; the oldest are deleted, and none that was made by hand")
-	f.StringVar(&c.KeyFile, "backup-key-file", "", "file with the passphrase, or the public key of age-keygen, that encrypts them")
-	f.StringVar(&c.SecretsKeys, "backup-secrets-keys", "auto", "whether the keys of Secrets are in backups: auto (in encrypted ones), yes, or no (you keep them elsewhere)")
-	f.BoolVar(&c.Volumes, "backup-volumes", false, "save the files of all volumes, too")
+	f.StringVar(&c.KeyFile, "backup-key-file", "", "file with the passphrase, or the public key of age-keygen, that encrypts them; "+
+		"without it the leader creates a passphrase")
+	f.String("backup-secrets-keys", "auto", "has no effect: every backup has the keys of Secrets")
+	f.BoolVar(&c.Volumes, "backup-volumes", true, "save the files of all volumes")
 	f.StringVar(&c.Restic, "backup-restic", "", "restic repository that gets the files of all volumes, so that only what "+
 		"changed is sent: a directory that every peer has, s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or "+
 		"rest:https://HOST/PATH; the same on every peer")
@@ -54,9 +53,6 @@ func (c *backupConfig) backups() (peer.Backups, error) {
 	if out.Restic, err = c.restic(); err != nil || c.To == "" {
 		return out, err
 	}
-	if out.SecretsKeys, err = secretsKeysIn(c.SecretsKeys); err != nil {
-		return out, fmt.Errorf("backup-secrets-keys: %w", err)
-	}
 	if c.Every < time.Minute || c.Keep < 1 {
 		return out, errors.New("backup-every has to be a minute at least, and backup-keep 1")
 	}
@@ -66,19 +62,6 @@ func (c *backupConfig) backups() (peer.Backups, error) {
 	key, err := keyFrom(c.KeyFile)
 	out.Key = key
 	return out, err
-}
-
-// secretsKeysIn reads where the keys of Secrets are to be.
-func secretsKeysIn(text string) (peer.SecretsKeys, error) {
-	switch text {
-	case "auto":
-		return peer.KeysAuto, nil
-	case "yes", "true": // YAML takes yes for true
-		return peer.KeysInside, nil
-	case "no", "false":
-		return peer.KeysApart, nil
-	}
-	return "", fmt.Errorf("%q is none of auto, yes and no", text)
 }
 
 // keyFrom reads a key; nil if there is no file.
@@ -97,15 +80,15 @@ func backupFile(address, keyFile string, progress *meter) (restore.File, error) 
 
 func backupCommand() *cobra.Command {
 	root := &cobra.Command{Use: "backup", Short: "Save the cluster, and restore it, a namespace or a claim",
-		Long: `A backup has all objects of the cluster (Secrets too) and its identity: certificates, keys,
-tokens. With its volumes it also has the images that no registry has, and is the whole site.
+		Long: `A backup is the whole site in one encrypted file: all objects, the cluster's identity and keys,
+the files of its volumes, and the images that no registry has.
 
 Where to keep it: a directory, or an S3 bucket.
 ` + buckets,
 		Example: `  rookery backup schedule /mnt/nas/rookery
-  rookery backup save /mnt/usb --volumes --key-file /root/backup.key
+  rookery backup save /mnt/usb --key-file /root/backup.key
   rookery backup list /mnt/usb
-  rookery backup restore /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst --namespace shop`}
+  rookery backup restore /mnt/usb/site.tar.zst.age --key-file /root/backup.key --namespace shop`}
 	root.AddCommand(backupScheduleCommand(), backupSaveCommand(), backupListCommand(), backupInspectCommand(),
 		backupVerifyCommand(), backupRestoreCommand(), backupPromoteCommand(), cli.Local(backupKeysCommand()))
 	return root

@@ -31,7 +31,8 @@ func runDataVerb(t *testing.T, c *cobra.Command, args string) (string, error) {
 }
 
 // serveVolumes makes the cluster of the test one with the claims shop/a and mail/b, and kept data of each.
-func serveVolumes(t *testing.T) {
+// The caller may add routes.
+func serveVolumes(t *testing.T) *http.ServeMux {
 	mux := http.NewServeMux()
 	answer := func(path string, write func(w http.ResponseWriter, r *http.Request) error) {
 		mux.HandleFunc(admin.Prefix+path, func(w http.ResponseWriter, r *http.Request) {
@@ -48,7 +49,12 @@ func serveVolumes(t *testing.T) {
 	}
 	b := backuptest.New(t, "a", "b")
 	b.Volumes = nil
-	answer("backup", func(w http.ResponseWriter, _ *http.Request) error { return b.Write(w, nil) })
+	answer("backup", func(w http.ResponseWriter, r *http.Request) error {
+		if !r.URL.Query().Has("keys") {
+			t.Error("a backup was requested without the keys of Secrets")
+		}
+		return b.Write(w, nil)
+	})
 	answer("archives/{name}", func(w http.ResponseWriter, r *http.Request) error {
 		_, err := w.Write(backuptest.Archive(t, r.PathValue("name")))
 		return err
@@ -62,6 +68,7 @@ func serveVolumes(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("KUBECONFIG", kubeconfig)
+	return mux
 }
 
 func TestVolumesAreListedByNamespace(t *testing.T) {
@@ -82,9 +89,42 @@ func TestVolumesAreListedByNamespace(t *testing.T) {
 	}
 }
 
+func TestSaveWithoutFlags(t *testing.T) {
+	var keys *admin.BackupKeys
+	serveVolumes(t).HandleFunc(admin.Prefix+"backup-schedule/key", func(w http.ResponseWriter, _ *http.Request) {
+		if keys == nil {
+			http.Error(w, "no schedule", http.StatusConflict)
+		} else if err := json.NewEncoder(w).Encode(keys); err != nil {
+			t.Error(err)
+		}
+	})
+	for _, tt := range []struct {
+		keys  *admin.BackupKeys
+		files int
+		want  string
+	}{
+		{nil, 0, "give --key-file"},
+		{&admin.BackupKeys{Key: []byte("correct horse"), Unshown: true}, 0, "--show-key"},
+		{&admin.BackupKeys{Key: []byte("correct horse")}, 1, "Verified: claim mail/b"},
+	} {
+		keys = tt.keys
+		dir := t.TempDir()
+		out, err := runDataVerb(t, backupCommand(), "save "+dir)
+		files, _ := os.ReadDir(dir)
+		if len(files) != tt.files || (err == nil) != (tt.files > 0) || !strings.Contains(fmt.Sprint(out, err), tt.want) ||
+			tt.files > 0 && filepath.Ext(files[0].Name()) != ".age" {
+			t.Errorf("want %q: %v, and there is %v, after\n%s", tt.want, err, files, out)
+		}
+	}
+}
+
 func TestBackupVerbsReportAsJSON(t *testing.T) {
 	serveVolumes(t)
-	for _, flags := range []string{"--volumes -n shop", "--volumes=a", "--volumes=shop/a"} {
+	key := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(key, []byte("correct horse"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, flags := range []string{"-n shop", "--volumes=a", "--volumes=shop/a"} {
 		dir := t.TempDir()
 		report := func(args string, into any) {
 			out, err := runDataVerb(t, backupCommand(), args)
@@ -97,10 +137,10 @@ func TestBackupVerbsReportAsJSON(t *testing.T) {
 		}
 		var saved, inspected, verified backupReport
 		var listed []listedBackup
-		report("save "+dir+" -o json "+flags, &saved)
+		report("save "+dir+" --key-file "+key+" -o json "+flags, &saved)
 		report("ls "+dir+" -o json", &listed)
-		report("inspect "+filepath.Join(dir, saved.Name)+" -o yaml", &inspected)
-		report("verify "+filepath.Join(dir, saved.Name)+" -o json", &verified)
+		report("inspect "+filepath.Join(dir, saved.Name)+" -o yaml --key-file "+key, &inspected)
+		report("verify "+filepath.Join(dir, saved.Name)+" -o json --key-file "+key, &verified)
 		if len(listed) != 1 || listed[0].Name != saved.Name || len(inspected.Volumes) != 1 {
 			t.Errorf("%s: %+v is listed as %+v, and has %+v", flags, saved, listed, inspected.Volumes)
 		}
@@ -151,7 +191,7 @@ func TestMistakesWithArchives(t *testing.T) {
 		{backupCommand, "save DIR --volumes shop/data", "equals sign"},
 		{backupCommand, "verify DIR", "rookery backup list"},
 		{backupCommand, "restore FILE -n shop --volumes=shop/data", "leave out --volumes"},
-		{backupCommand, "save DIR -n shop", "-n is for --volumes"},
+		{backupCommand, "save DIR --secrets-keys no", "leave out --secrets-keys"},
 		{backupCommand, "save DIR -n shop --volumes=mail/data", "not in namespace shop"},
 		{backupCommand, "restore FILE -n shop -o json", "--dry-run"},
 		{backupCommand, "restore FILE --peer h2", "--peer is for"},

@@ -51,7 +51,7 @@ func restoreCluster(c *cobra.Command, o *restoreOptions, file restore.File, out 
 		return err
 	}
 	describeRead(b, out)
-	describeDoubts(b, preferAnother, out)
+	describeDoubts(b, out)
 	keys, err := o.secretsKeys(b)
 	if err != nil {
 		return err

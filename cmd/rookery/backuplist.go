@@ -120,7 +120,7 @@ func backupInspectCommand() *cobra.Command {
 	c := &cobra.Command{Use: "inspect FILE|s3://BUCKET/FILE", Short: "Read a backup to its end, and say what is in it",
 		Args:    cobra.ExactArgs(1),
 		Long:    "Says of which cluster a backup is, when it was made, and which volumes and images it has. It needs no cluster.",
-		Example: `  rookery backup inspect /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst`}
+		Example: `  rookery backup inspect /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst.age --key-file backup.key`}
 	output := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		file, err := backupFile(args[0], keyFile, &meter{errOut: c.ErrOrStderr()})
@@ -177,7 +177,7 @@ func describeBackup(b *backup.Backup, out io.Writer) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	describeDoubts(b, preferAnother, out)
+	describeDoubts(b, out)
 	return describeVolumes(b.Volumes, out)
 }
 

@@ -64,12 +64,12 @@ fills those.
 A backup that is not encrypted has no keys of Secrets as a rule. Give what
 'rookery backup keys' has printed then, or a copy of a peer's secrets-keys.yaml.`,
 		Example: `  # a namespace, or one claim under another name, into the running cluster
-  rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst --namespace shop
-  rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst --claim shop/data --as monday
+  rookery backup restore site.tar.zst.age --key-file backup.key --namespace shop
+  rookery backup restore site.tar.zst.age --key-file backup.key --claim shop/data --as monday
   # a lost site, on a new machine
-  rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst.age --key-file backup.key --all
+  rookery backup restore site.tar.zst.age --key-file backup.key --all
   # practise that on a spare machine, while the site runs
-  rookery backup restore rookery-5f3a9c01-20261220-030000.tar.zst --rehearse`}
+  rookery backup restore site.tar.zst.age --key-file backup.key --rehearse`}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		o.file, o.peer = args[0], peerArgument(o.peer)
 		o.all = o.all || o.rehearse && !o.asks(c)

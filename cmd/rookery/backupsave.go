@@ -1,9 +1,11 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/save"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
@@ -28,27 +31,25 @@ type saveOptions struct {
 func backupSaveCommand() *cobra.Command {
 	c := &cobra.Command{Use: "save DIRECTORY|s3://BUCKET/PREFIX", Short: "Make a backup now",
 		Args: oneArgumentBesideVolumes,
-		Long: `Saves the cluster's state and identity in one file, and with --volumes the files of all volumes and
-the images that no registry has, too. Pods may go on writing: a replicated volume is saved as it is at one moment, a local one file
-by file, so scale a database on that to 0 first. The file is read back afterwards, as by
-'rookery backup verify'.`,
-		Example: `  rookery backup save /mnt/usb --key-file /root/backup.key
-  rookery backup save /mnt/usb --volumes
+		Long: `Saves the whole site in one file: its objects, identity and keys, the files of all volumes, and the
+images that no registry has. Pods keep running. The file is encrypted with --key-file, or else with
+the key of 'rookery backup schedule', and is read back as by 'rookery backup verify'.`,
+		Example: `  rookery backup save /mnt/usb
+  rookery backup save /mnt/usb --key-file /root/backup.key
   rookery backup save /mnt/usb --volumes=shop/data,shop/photos
-  rookery backup save /mnt/usb --volumes -n shop
-  rookery backup save /mnt/nas/rookery --volumes --restic`}
+  rookery backup save /mnt/nas/rookery --restic`}
 	o := &saveOptions{namespaces: cli.NamespaceFilter(c), output: cli.OutputFlag(c)}
 	c.RunE = func(c *cobra.Command, args []string) error { return o.run(c, args[0]) }
 	f := c.Flags()
-	f.StringVar(&o.keyFile, "key-file", "", keyFileUsage)
-	f.StringVar(&o.secretsKeys, "secrets-keys", "auto",
-		"whether the keys of Secrets are in it: auto (if it is encrypted), yes or no")
-	f.StringSliceVar(&o.volumes, "volumes", nil,
-		"save the files of volumes, too: all with the loaded and built images, or those of some claims (=[NAMESPACE/]NAME,…)")
+	f.StringVar(&o.keyFile, "key-file", "", keyFileUsage+" (default: the schedule's key)")
+	f.StringVar(&o.secretsKeys, "secrets-keys", "auto", "accepted for the scripts of earlier versions")
+	f.Lookup("secrets-keys").Hidden = true
+	f.StringSliceVar(&o.volumes, "volumes", []string{peer.AllVolumes},
+		"save the files of only these claims (=[NAMESPACE/]NAME,…), and no images")
 	f.Lookup("volumes").NoOptDefVal = peer.AllVolumes
 	f.BoolVar(&o.restic, "restic", false,
-		"with --volumes: send what changed to the site's restic repository, instead of putting the files into the backup")
-	f.Lookup("namespace").Usage = "with --volumes: only those of this namespace; objects are saved of all"
+		"send what changed in the volumes to the site's restic repository, instead of putting their files into the backup")
+	f.Lookup("namespace").Usage = "save the volumes of only this namespace, and no images; objects are saved of all"
 	return c
 }
 
@@ -60,6 +61,11 @@ func (o *saveOptions) run(c *cobra.Command, target string) error {
 	client, err := dialVolumes()
 	if err != nil {
 		return err
+	}
+	if request.Key == nil {
+		if request.Key, err = scheduleKey(c.Context(), client.Client); err != nil {
+			return err
+		}
 	}
 	if o.restic {
 		request.Restic = client
@@ -76,36 +82,27 @@ func (o *saveOptions) run(c *cobra.Command, target string) error {
 		return err
 	}
 	fmt.Fprintf(out, "The cluster is saved in %s, as %s.\n", target, saved.Name)
-	describeSaved(saved.Backup, request.Key, out)
+	o.describeSaved(saved.Backup, request.Key, out)
 	describeReadBack(saved, request.Key, out)
-	describeDoubts(saved.Backup, "Save again when that is over, and keep the backup before this one.", out)
 	report := reportOn(saved.Backup)
 	if saved.Contents != nil {
 		report = reportOnProof(saved.Contents, saved.Lacking())
 	}
-	report.Name, report.Encrypted, report.OpenedWith = saved.Name, request.Key != nil, ""
+	report.Name, report.Encrypted, report.OpenedWith = saved.Name, true, ""
 	return errors.Join(o.output.Print(c.OutOrStdout(), report, func() error { return nil }), saved.Lacking())
 }
 
 // request is what the flags ask for.
 func (o *saveOptions) request(c *cobra.Command, target string) (r save.Request, err error) {
-	if len(o.volumes) == 0 && o.namespaces.Only() != "" {
-		return r, errors.New("-n is for --volumes: a backup has the objects of all namespaces, " +
-			"and `rookery backup restore --namespace` brings one of them back")
+	if !slices.Contains([]string{"auto", "yes", "true"}, o.secretsKeys) {
+		return r, errors.New("every backup is encrypted and has the keys of Secrets: leave out --secrets-keys")
 	}
-	if len(o.volumes) == 0 && o.restic {
-		return r, errors.New("--restic is for --volumes: give that too")
-	}
+	r.To = target
 	if r.Key, err = keyFrom(o.keyFile); err != nil {
 		return r, err
 	}
-	keys, err := secretsKeysIn(o.secretsKeys)
-	if err != nil {
-		return r, fmt.Errorf("--secrets-keys: %w", err)
-	}
-	r.To, r.SecretsKeys = target, keys.In(r.Key != nil)
 	claims, err := volumesFlag(c, o.volumes)
-	if err != nil || len(claims) == 0 {
+	if err != nil {
 		return r, err
 	}
 	warnOfBorrowed(c, o.namespaces.Only())
@@ -118,6 +115,22 @@ func (o *saveOptions) request(c *cobra.Command, target string) (r save.Request, 
 		return peer.VolumesOf(claims, all)
 	}
 	return r, nil
+}
+
+// scheduleKey returns the key of the site's schedule. It refuses a passphrase that no user has seen.
+func scheduleKey(ctx context.Context, client *admin.Client) (*backup.Key, error) {
+	keys, err := client.BackupKeys(ctx)
+	switch {
+	case peerhttp.Status(err) == http.StatusConflict:
+		return nil, fmt.Errorf("nothing was saved: %w; or give --key-file FILE, with a passphrase of your own",
+			backup.ErrNoKey)
+	case err != nil:
+		return nil, fmt.Errorf("get the schedule's key, since there is no --key-file: %w", err)
+	case keys.Unshown:
+		return nil, errors.New("nothing was saved, because only the cluster has the passphrase of its backups: " +
+			"run `rookery backup schedule --show-key` and keep it elsewhere, or give --key-file FILE")
+	}
+	return backup.ParseKey(keys.Key, "the schedule's key")
 }
 
 // volumesFlag returns the values of --volumes with each claim as NAMESPACE/NAME.
@@ -146,38 +159,20 @@ func oneArgumentBesideVolumes(c *cobra.Command, args []string) error {
 }
 
 // describeSaved says what has to be known of a backup that has just been made.
-func describeSaved(b *backup.Backup, key *backup.Key, out io.Writer) {
-	if key != nil {
-		fmt.Fprintf(out, "It is encrypted with %s.\n", key)
+func (o *saveOptions) describeSaved(b *backup.Backup, key *backup.Key, out io.Writer) {
+	if fmt.Fprintf(out, "It is encrypted with %s.\n", key); o.keyFile == "" {
+		fmt.Fprintln(out, "That is the schedule's key: `rookery backup schedule --show-key` prints it.")
 	}
 	if b.Island {
 		fmt.Fprintln(out, "There is no quorum: what other peers have written last may be missing.")
 	}
-	switch {
-	case len(b.SecretsKeys) > 0 && len(b.Keys) == 0:
-		fmt.Fprint(out, `THE SECRETS IN IT CANNOT BE READ WITHOUT THEIR KEYS, which are not in it. Keep what
-  rookery backup keys
-prints elsewhere, too, and again after each `+"`rookery rotate secrets`"+`. Or save with --key-file, which encrypts
-the backup and puts the keys into it.
-`)
-	case key == nil:
-		fmt.Fprintln(out, "It is not encrypted, and has all keys and Secrets: "+
-			"keep it where nobody else can read it, or use --key-file.")
-		return
-	}
-	if key == nil {
-		fmt.Fprintln(out, "It is not encrypted, and has the private key of the cluster's CA: "+
-			"keep it where nobody else can read it.")
-	}
 }
 
-// preferAnother is the advice to the reader of a backup that has doubts.
-const preferAnother = "Prefer an earlier or a later backup for that data."
-
 // describeDoubts warns of the volumes that were saved during an update or a restore.
-func describeDoubts(b *backup.Backup, advice string, out io.Writer) {
+func describeDoubts(b *backup.Backup, out io.Writer) {
 	if doubts := b.Doubts(); len(doubts) > 0 {
-		fmt.Fprintf(out, "Warning: %s.\n%s\n", strings.Join(doubts, ".\nWarning: "), advice)
+		fmt.Fprintf(out, "Warning: %s.\nPrefer an earlier or a later backup for that data.\n",
+			strings.Join(doubts, ".\nWarning: "))
 	}
 }
 

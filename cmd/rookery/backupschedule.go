@@ -83,7 +83,7 @@ func (o *scheduleOptions) run(c *cobra.Command, args []string) error {
 	var s admin.BackupSchedule
 	switch {
 	case o.showKey:
-		return printBackupKeys(c.Context(), client, c.OutOrStdout(), c.ErrOrStderr())
+		return showBackupKeys(c.Context(), client, c.OutOrStdout(), c.ErrOrStderr())
 	case o.reset:
 		s, err = resetSchedule(c.Context(), client, c.ErrOrStderr())
 	case changes:
@@ -185,11 +185,23 @@ func (o *scheduleOptions) apply(ctx context.Context, client *admin.Client, chang
 	return s, cmp.Or(err, ctx.Err())
 }
 
+// showBackupKeys prints the keys, and records that a user has seen a passphrase which the leader created.
+func showBackupKeys(ctx context.Context, client *admin.Client, out, errOut io.Writer) error {
+	keys, err := printBackupKeys(ctx, client, out, errOut)
+	if err != nil || !keys.Unshown {
+		return err
+	}
+	if _, err := client.ChangeBackupSchedule(ctx, admin.BackupChange{KeyShown: true}); err != nil {
+		fmt.Fprintln(errOut, "Warning: `rookery status` will ask you again to keep this passphrase:", err)
+	}
+	return nil
+}
+
 // printBackupKeys writes the key file to out, and the keys that differ from it to errOut.
-func printBackupKeys(ctx context.Context, client *admin.Client, out, errOut io.Writer) error {
+func printBackupKeys(ctx context.Context, client *admin.Client, out, errOut io.Writer) (admin.BackupKeys, error) {
 	keys, err := client.BackupKeys(ctx)
 	if err != nil {
-		return err
+		return keys, err
 	}
 	_, err = out.Write(keys.Key)
 	for _, key := range keys.Earlier {
@@ -198,12 +210,12 @@ func printBackupKeys(ctx context.Context, client *admin.Client, out, errOut io.W
 	if keys.ResticPassword != nil {
 		fmt.Fprintf(errOut, "\nThe password of the restic repository:\n%s\n", bytes.TrimSpace(keys.ResticPassword))
 	}
-	return err
+	return keys, err
 }
 
 // resetSchedule is also the cure for a schedule whose keys cannot be read.
 func resetSchedule(ctx context.Context, client *admin.Client, out io.Writer) (admin.BackupSchedule, error) {
-	if err := printBackupKeys(ctx, client, out, out); err == nil {
+	if _, err := printBackupKeys(ctx, client, out, out); err == nil {
 		fmt.Fprintln(out, "\nKeep the above for the existing backups. The cluster forgets it.")
 	} else if peerhttp.Status(err) == 0 { // the peer has not answered
 		return admin.BackupSchedule{}, err
@@ -236,7 +248,7 @@ func printSchedule(out io.Writer, s admin.BackupSchedule) error {
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	for _, row := range [][2]string{
 		{"To", s.To}, {"Every", cli.FormatDuration(s.Every)}, {"Keeps", fmt.Sprint(s.Keep)}, {"Volumes", volumes},
-		{"Key", cmp.Or(s.Key, "none: backups are not encrypted")}, {"Newest", newest}, {"Problem", s.Flaw},
+		{"Key", cmp.Or(s.Key, "none yet")}, {"Newest", newest}, {"Problem", s.Flaw},
 	} {
 		if row[1] != "" {
 			fmt.Fprintf(w, "%s\t%s\n", row[0], cli.Printable(row[1]))

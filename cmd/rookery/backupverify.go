@@ -30,7 +30,7 @@ identity and its state, decrypts the Secrets, and reads every volume and image. 
 cluster. It lists what the site needs beside the backup, and fails if that is damaged or lacks a
 volume or an image that it was to have. Volumes in a
 restic repository are read by this machine's restic.`,
-		Example: `  rookery backup verify /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst
+		Example: `  rookery backup verify /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst.age --key-file backup.key
   rookery backup verify rookery-5f3a9c01-20261220-030000.tar.zst.age --key-file backup.key -o json`}
 	output := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -65,7 +65,7 @@ restic repository are read by this machine's restic.`,
 					fmt.Fprintf(out, "Not in the backup, of the directory of project %s: %s.\n", project.Name, omitted)
 				}
 			}
-			describeDoubts(contents.Backup, preferAnother, out)
+			describeDoubts(contents.Backup, out)
 			return nil
 		})
 		return errors.Join(withSalvageHint(flaw), err)

@@ -55,7 +55,7 @@ func (c *config) withoutMain() (all []check.Finding) {
 		main, without string
 		details       []string
 	}{
-		{"backup-to", "no backups are made", []string{"backup-every", "backup-keep", "backup-key-file", "backup-secrets-keys", "backup-volumes", "backup-restic"}},
+		{"backup-to", "no backups are made", []string{"backup-every", "backup-keep", "backup-key-file", "backup-volumes", "backup-restic"}},
 		{"backup-restic", "restic is not used", []string{"backup-restic-password-file", "backup-restic-append-only"}},
 		{"ingress-acme", "no certificates are ordered", []string{"ingress-acme-email", "ingress-acme-ca-file"}},
 		{"audit-log", "there is no audit log", []string{"audit-max-size", "audit-max-files"}},

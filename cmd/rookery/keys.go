@@ -53,8 +53,8 @@ func (c *config) keepKeys(encoded []byte) error {
 
 func backupKeysCommand() *cobra.Command {
 	return &cobra.Command{Use: "keys", Short: "Print the keys of Secrets, to keep them elsewhere", Args: cobra.NoArgs,
-		Long: `Prints this peer's keys of Secrets in clear text, also where they are sealed to its TPM. A backup
-that is not encrypted needs them: 'rookery backup restore --secrets-keys FILE'.`,
+		Long: `Prints this peer's keys of Secrets in clear text, also where they are sealed to its TPM. An
+unencrypted backup of an earlier version needs them: 'rookery backup restore --secrets-keys FILE'.`,
 		Example: "  (umask 077; rookery backup keys > /mnt/usb/secrets-keys.yaml)",
 		RunE: func(c *cobra.Command, _ []string) error {
 			cfg, err := readConfig()

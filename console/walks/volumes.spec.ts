@@ -260,7 +260,7 @@ test("backs up, and restores a claim and a deleted namespace", { tag: "@soak" },
   await button(admin, "Back up now").click();
   await submit(admin, "Back up");
   const saved = tasks(admin).locator(".note", { hasText: `claim ${namespace}/data` }).locator("span", { hasText: "and was read back" });
-  const [name = ""] = /rookery-\S+\.zst/.exec(await saved.innerText(patient)) ?? [];
+  const [name = ""] = /rookery-\S+\.zst\.age/.exec(await saved.innerText(patient)) ?? [];
   await write(namespace, "tuesday");
   await accessible(admin);
 

@@ -11,7 +11,8 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 )
 
-// backup answers with the file, which is not encrypted here: the connection is.
+// backup answers with the file, which is not encrypted here: the connection is. A client of an earlier version that
+// does not ask for the keys of Secrets may store it unencrypted.
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	b, err := s.Backup(r.Context(), r.URL.Query().Has("keys"))
 	if err != nil {
@@ -45,14 +46,10 @@ func (s *Server) readBlob(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Backup asks for the cluster's state and identity, and the keys of its Secrets if keys is set. The
-// blobs of its images can be read until ctx ends.
-func (c *Client) Backup(ctx context.Context, keys bool) (*backup.Backup, error) {
-	path := "backup"
-	if keys {
-		path += "?keys"
-	}
-	resp, err := c.open(ctx, http.MethodGet, path, nil)
+// Backup asks for the cluster's state and identity, and the keys of its Secrets. The blobs of its images can be read
+// until ctx ends.
+func (c *Client) Backup(ctx context.Context) (*backup.Backup, error) {
+	resp, err := c.open(ctx, http.MethodGet, "backup?keys", nil)
 	if err != nil {
 		return nil, err
 	}

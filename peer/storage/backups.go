@@ -194,7 +194,7 @@ func (s *Server) runBackup(ctx context.Context, run *runner.Run, withVolumes boo
 	if err != nil {
 		return err
 	}
-	request := save.Request{To: to.To, Store: to.Store, Key: to.Key, SecretsKeys: to.SecretsKeys.In(to.Key != nil)}
+	request := save.Request{To: to.To, Store: to.Store, Key: to.Key}
 	if request.Images = withVolumes; withVolumes {
 		request.Volumes = func(all []inventory.Volume) ([]backup.Volume, error) {
 			return take.VolumesOf([]string{take.AllVolumes}, volumes.ForBackup(all))
@@ -209,13 +209,6 @@ func (s *Server) runBackup(ctx context.Context, run *runner.Run, withVolumes boo
 	}
 	if saved.Backup.Island {
 		run.Note("There is no quorum: what other peers have written last may be missing.")
-	}
-	if len(saved.Backup.SecretsKeys) > 0 && len(saved.Backup.Keys) == 0 {
-		run.Note("Its Secrets cannot be read without their keys, which are not in it: " +
-			"keep what `rookery backup keys` prints elsewhere.")
-	}
-	for _, doubt := range saved.Backup.Doubts() {
-		run.Note("The " + doubt + ". Back up again when that is over.")
 	}
 	proof := "and was read back"
 	if saved.Contents == nil {

@@ -24,8 +24,8 @@ func (p peers) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 	return p.cfg.Volumes.List(ctx)
 }
 
-func (p peers) Backup(ctx context.Context, keys bool) (*backup.Backup, error) {
-	return p.cfg.Take(ctx, keys)
+func (p peers) Backup(ctx context.Context) (*backup.Backup, error) {
+	return p.cfg.Take(ctx, true)
 }
 
 func (p peers) ReadVolume(ctx context.Context, volume string) (io.ReadCloser, error) {

@@ -81,7 +81,7 @@ func changeAndSave(ctx context.Context, l *lab.Lab, dir, script string) (mb floa
 		return 0, 0, err
 	}
 	began := time.Now()
-	if _, err := l.Run(ctx, "h1", "rookery", "backup", "save", dir, "--volumes", "--restic"); err != nil {
+	if _, err := l.Run(ctx, "h1", "rookery", "backup", "save", dir, "--restic", "--key-file", dir+"/password"); err != nil {
 		return 0, 0, err
 	}
 	took = time.Since(began)

@@ -23,7 +23,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(backups)
-	o := lab.Options{Peers: 3, Flags: []string{"--backup-to", backups, "--backup-volumes"}}
+	o := lab.Options{Peers: 3, Flags: []string{"--backup-to", backups}}
 	return labtest.Main(m, "console", o, func(_ context.Context, l *lab.Lab) error {
 		shared = l
 		return nil

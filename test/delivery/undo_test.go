@@ -356,9 +356,11 @@ volumes: {data: {}}
 	a.shows(a.line("get checkpoints"), "Released")
 	a.has("sold")
 	backups := t.TempDir()
-	cluster.Must(t, "h1", "rookery", "backup", "save", backups, "--volumes="+a.namespace+"/data")
+	writeFiles(t, backups, map[string]string{"key": "correct horse"})
+	key := "--key-file=" + filepath.Join(backups, "key")
+	cluster.Must(t, "h1", "rookery", "backup", "save", backups, "--volumes="+a.namespace+"/data", key)
 	a.run("delete", "namespace", a.namespace)
-	contains(t, cluster.Must(t, "h1", "sh", "-c", "rookery backup restore "+backups+"/rookery-* --yes --namespace "+a.namespace),
+	contains(t, cluster.Must(t, "h1", "sh", "-c", "rookery backup restore "+backups+"/rookery-* "+key+" --yes --namespace "+a.namespace),
 		"its update had been undone")
 	a.has("sold")
 	contains(t, a.run("get", "deployment", "app", "-o", "jsonpath={.spec}"), "SYS_NICE")

@@ -103,7 +103,9 @@ func (s site) compose() {
 }
 
 func (s site) backup() {
-	s.shows("backup save --volumes "+s.t.TempDir(), "default/films, default/web, which are on a NAS")
+	dir := s.t.TempDir()
+	s.sh("h1", "echo correct horse >"+dir+"/key")
+	s.shows("backup save "+dir+" --key-file "+dir+"/key", "default/films, default/web, which are on a NAS")
 }
 
 // hang stops the FUSE servers of h2, which has a PID namespace of its own.

@@ -29,7 +29,7 @@ func TestVolumesInRestic(t *testing.T) {
 		l := labtest.Start(t, "restic", lab.Options{Peers: 2, Flags: flags})
 		labtest.Run(t, l, "h1", "rookery apply -f "+manifest)
 		before = sums(t, l)
-		save := "rookery backup save " + saved + " --volumes --restic"
+		save := "rookery backup save " + saved + " --restic --key-file " + password
 		prints(t, l, save, 3, "Saved claim")
 		const nothingNew = `read: 0, new data: (\d+|[1-4]?\d(\.\d+)?Ki)B` // but for restic's metadata
 		prints(t, l, save, 3, nothingNew)

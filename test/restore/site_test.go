@@ -39,7 +39,7 @@ func TestSiteOnNewMachines(t *testing.T) {
 		h.setUp(t)
 		files = sums(t, h.Lab)
 		h.answers(t, "at first")
-		saved := h.sh(t, "h3", "mkdir usb; rookery backup save usb --volumes --key-file key")
+		saved := h.sh(t, "h3", "mkdir usb; rookery backup save usb --key-file key")
 		has(t, saved, "Verified: image localhost/wiki-web:latest", "the build contexts of", "The whole site can be restored")
 		for _, host := range labtest.Few(1, h.holderFirst(t)...) {
 			h.lose(t, host)

@@ -55,7 +55,7 @@ func TestPairsOfOperations(t *testing.T) {
 	t.Parallel()
 	backups := t.TempDir()
 	s := &site{Cluster: &labtest.Cluster{Lab: labtest.Start(t, "pairs", lab.Options{Peers: 3, VolumeDisks: true, Flags: []string{
-		"--rebalance-after", "off", "--network", "vxlan", "--backup-to", backups, "--backup-secrets-keys", "no",
+		"--rebalance-after", "off", "--network", "vxlan", "--backup-to", backups,
 	}})}}
 	s.Sh(t, "h1", "rookery image load "+filepath.Join(s.Bin, "busybox.tar"))
 	s.Apply(t, "h1", pairWorkload)
@@ -178,7 +178,8 @@ func (p *pair) points(kind string) (names []string) {
 
 func (p *pair) backupAndBack(dir string) {
 	p.write(p.before)
-	p.do("backup save %s --volumes", dir)
+	p.until(func() error { _, err := p.rookery("h1", patience, "backup schedule --show-key"); return err })
+	p.do("backup save %s", dir)
 	p.write(p.after)
 	p.do("volumes restore statefulset/db --at now --yes")
 	p.has(p.before)

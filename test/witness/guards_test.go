@@ -121,7 +121,12 @@ func addressesAndNames(t *testing.T, l *lab.Lab) {
 func audited(t *testing.T, l *lab.Lab, log string) {
 	labtest.Run(t, l, "h1", "rookery run shell --image=localhost/busybox:1 "+onPeer("h1", "")+" -- sleep 1000000")
 	labtest.Run(t, l, "h1", "rookery wait --for=condition=Ready pod/shell --timeout=3m")
-	for _, command := range []string{"exec shell -- true", "logs shell", "backup save " + t.TempDir(), "rotate secrets", "console", "get secrets"} {
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/key", []byte("correct horse"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	save := "backup save " + dir + " --key-file " + dir + "/key"
+	for _, command := range []string{"exec shell -- true", "logs shell", save, "rotate secrets", "console", "get secrets"} {
 		labtest.Run(t, l, "h1", "rookery "+command)
 	}
 	data, err := os.ReadFile(log)

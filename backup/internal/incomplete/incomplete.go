@@ -1,5 +1,5 @@
-// Package incomplete marks a stored backup that lacks a volume or files, with a small file beside it. The backup itself
-// tells that only at its end, and only with its key. Packages save, schedule and restore use it.
+// Package incomplete decides whether a new backup is incomplete, and marks it with a small file beside it. The backup
+// itself says so only at its end, and only with its key. Packages save, schedule and restore use it.
 package incomplete
 
 import (

@@ -26,7 +26,8 @@ const (
 	maxFormerKeys = 5
 )
 
-// plan is the site's schedule as it is stored. Without To, only Off and Request count, on top of each peer's configuration.
+// plan is the site's schedule as it is stored. Without To, only Off, Request, Keys and KeyShown count, on top of each
+// peer's configuration.
 type plan struct {
 	To     string         `json:"to,omitempty"`
 	Bucket blobstore.Keys `json:"bucket,omitzero"`
@@ -37,6 +38,8 @@ type plan struct {
 	Volumes bool              `json:"volumes,omitempty"`
 	// Keys are key files, the newest first. That one encrypts.
 	Keys [][]byte `json:"keys,omitempty"`
+	// KeyShown means that a user has seen the passphrase of [Site.CreateKey].
+	KeyShown bool `json:"keyShown,omitempty"`
 
 	Restic           string `json:"restic,omitempty"`
 	ResticPassword   []byte `json:"resticPassword,omitempty"`
@@ -64,6 +67,7 @@ func (p plan) with(c adminwire.BackupChange) (plan, error) {
 	}
 	p.Every, p.Keep, p.Volumes = *cmp.Or(c.Every, &p.Every), *cmp.Or(c.Keep, &p.Keep), *cmp.Or(c.Volumes, &p.Volumes)
 	p.Off, p.Bucket = *cmp.Or(c.Off, &p.Off), cmp.Or(blobstore.Keys{ID: c.AccessKey, Secret: c.SecretKey}, p.Bucket)
+	p.KeyShown = p.KeyShown || c.KeyShown
 	if c.Key != nil && !bytes.Equal(c.Key, p.keyFile()) {
 		former := slices.DeleteFunc(slices.Clone(p.Keys), func(key []byte) bool { return bytes.Equal(key, c.Key) })
 		p.Keys = slices.Concat([][]byte{c.Key}, former[:min(len(former), maxFormerKeys)])

@@ -66,7 +66,7 @@ func Unsaved(to schedule.Settings, volumes []*v1.PersistentVolume, now time.Time
 	case to.Store != nil:
 		p.Do = "run `rookery backup schedule --volumes`"
 	default:
-		p.Do = "set `backup-volumes: true` on every peer, or run `rookery backup schedule DESTINATION`"
+		p.Do = "remove `backup-volumes: false` on every peer, or run `rookery backup schedule DESTINATION`"
 	}
 	return []adminwire.Problem{p}
 }

@@ -123,18 +123,6 @@ func (s *Site) reset(r *http.Request) (any, error) {
 	return s.view()
 }
 
-func (s *Site) showKey(*http.Request) (any, error) {
-	p, _, err := s.read()
-	if err != nil || p.To == "" {
-		return nil, cmp.Or(err, reply.Errorf(http.StatusConflict, "%w", errUnset))
-	}
-	keys := adminwire.BackupKeys{Key: p.keyFile(), Earlier: p.Keys[1:]}
-	if !bytes.Equal(p.ResticPassword, keys.Key) {
-		keys.ResticPassword = p.ResticPassword
-	}
-	return keys, nil
-}
-
 // serveFiles gives other peers the directory that the schedule names on this one, and no other.
 func (s *Site) serveFiles(w http.ResponseWriter, r *http.Request) {
 	p, _, err := s.read()

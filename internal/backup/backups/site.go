@@ -110,6 +110,16 @@ func (s *Site) settingsOf(p plan) (schedule.Settings, error) {
 		to = schedule.Settings{
 			To: p.To, Store: store, Every: p.Every, Keep: p.Keep, Key: key.Or(to.Key), Volumes: p.Volumes, Restic: p.restic(),
 		}
+	} else if p.Keys != nil {
+		created, err := p.key()
+		if err != nil {
+			return to, err
+		}
+		if to.Key != nil {
+			to.Key = to.Key.Or(created)
+		} else {
+			to.Key, to.KeyUnshown = created, p.keyUnshown()
+		}
 	}
 	to.Off, to.Request = p.Off, p.Request
 	return to, nil

@@ -195,6 +195,34 @@ func TestTheScheduleGoesBeforeTheConfiguration(t *testing.T) {
 	}
 }
 
+func TestBackupToWithoutAKeyFileIsEncrypted(t *testing.T) {
+	dir, ctx := t.TempDir(), t.Context()
+	w := newWorld(t, schedule.Settings{To: dir, Every: time.Hour, Keep: 1})
+	defer w.lead(t, "h1")()
+	poll.Until(t, time.Minute, "a backup is made", func() bool {
+		s, err := w.on("h2").BackupSchedule(ctx)
+		return err == nil && !s.Last.IsZero()
+	})
+	keys, err := w.on("h2").BackupKeys(ctx)
+	files, _ := filepath.Glob(dir + "/*")
+	if err != nil || !keys.Unshown || len(files) != 1 || !strings.HasSuffix(files[0], backup.Encrypted) {
+		t.Fatalf("there is %q; unshown: %t, %v", files, keys.Unshown, err)
+	}
+	key, badKey := backup.ParseKey(keys.Key, "key")
+	file, err := os.ReadFile(files[0])
+	if _, unread := backup.Scan(bytes.NewReader(file), key, backup.Visitor{}); errors.Join(badKey, err, unread) != nil {
+		t.Error(badKey, err, unread)
+	}
+	for _, unshown := range []bool{true, false} {
+		if to, err := w.sites["h3"].Settings(); err != nil || to.KeyUnshown != unshown {
+			t.Errorf("unshown: %t, want %t: %v", to.KeyUnshown, unshown, err)
+		}
+		if _, err := w.on("h2").ChangeBackupSchedule(ctx, admin.BackupChange{KeyShown: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestANewDiskGetsTheDirectory(t *testing.T) {
 	disk, err := os.MkdirTemp("/dev/shm", "disk")
 	if err != nil {

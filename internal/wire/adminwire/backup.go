@@ -12,7 +12,7 @@ type BackupSchedule struct {
 	Keep    int           `json:"keep"`
 	Volumes bool          `json:"volumes"`          // their files are saved
 	Restic  string        `json:"restic,omitempty"` // the repository that gets them
-	Key     string        `json:"key,omitempty"`    // its kind, in words; "": backups are not encrypted
+	Key     string        `json:"key,omitempty"`    // its kind, in words; "": there is none yet
 
 	Last time.Time `json:"last,omitzero"` // of the newest scheduled backup
 	// Pending: a backup was requested, and is not made yet. Flaw is why the last has failed, or what it lacks.
@@ -40,6 +40,8 @@ type BackupChange struct {
 
 	Off *bool `json:"off,omitempty"`
 	Now bool  `json:"now,omitempty"` // the next backup is due at once
+	// KeyShown ends [BackupKeys.Unshown].
+	KeyShown bool `json:"keyShown,omitempty"`
 }
 
 // BackupKeys open the site's backups. Each is as in its file.
@@ -48,4 +50,6 @@ type BackupKeys struct {
 	Earlier [][]byte `json:"earlier,omitempty"`
 	// ResticPassword is nil if it is Key.
 	ResticPassword []byte `json:"resticPassword,omitempty"`
+	// Unshown means that the leader has created Key, and no user has seen it.
+	Unshown bool `json:"unshown,omitempty"`
 }

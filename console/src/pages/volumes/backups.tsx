@@ -127,7 +127,7 @@ function Settings({ schedule }: { schedule: Schedule }) {
         ["Every", off ? lacking("turned off") : interval(every)],
         ["Keeps", `the newest ${keep}, and all manual ones`],
         ["Volumes", restic ? <code>{restic}</code> : volumes ? "their files are saved" : lacking("their files are not saved")],
-        ["Encrypted", key ? `with ${key}` : lacking("no")],
+        ["Encrypted", key ? `with ${key}` : lacking("no key yet")],
       ]} />
       {!site && <p class="soft small">These are the settings <code>backup-…</code> in the configuration of this machine.</p>}
       <div class="row">
