@@ -22,9 +22,9 @@ var readsMessages = map[string][]string{
 	},
 	"Kubernetes' exec protocol passes the runtime's error on as text":      {"compose/deploy/exec.go", "podoptions/exec.go"},
 	"the last release stores the restores that hold a Source only as text": {"peer/storage/holders.go"},
-	"Podman, tar, mount, restic, ssh, nft and a Go program that dies only print": {
+	"Podman, tar, mount, ssh, nft and a Go program that dies only print": {
 		"runtime/podman/", "node/plugins.go", "compose/deploy/copy.go", "internal/host/nas/helper.go", "machines/ssh.go",
-		"network/firewall.go", "network/firewalldzones.go", "delivery/supervise/relay.go", "backup/restic/save.go",
+		"network/firewall.go", "network/firewalldzones.go", "delivery/supervise/relay.go",
 	},
 	"Go's runtime tells the state of a goroutine only in its stack trace": {"internal/dev/bubble/stall.go"},
 	"the libraries for YAML, Compose, Kustomize and JSON Schema have untyped errors": {

@@ -242,28 +242,15 @@ func pretend(t *testing.T, script string) Repository {
 	return Repository{Access: Access{Address: dir}, Dir: dir}
 }
 
-func TestOnlyFilesThatVanishFromALiveVolumeMayBeMissing(t *testing.T) {
+func TestASnapshotWithoutAnyOfItsFilesFails(t *testing.T) {
 	privileged.Require(t)
-	r, dir := pretend(t, `echo "$SAID" >&2; echo '{"message_type":"summary","snapshot_id":"12345678"}'; exit 3`), t.TempDir()
-	must(t, os.WriteFile(filepath.Join(dir, "there"), nil, 0o600))
-	at, err := r.mount(dir, "shop/data", false)
+	r := pretend(t, `echo "$SAID" >&2; echo '{"message_type":"summary","snapshot_id":"12345678"}'; exit 3`)
+	at, err := r.mount(t.TempDir(), "shop/data", false)
 	must(t, err)
-	for _, c := range []struct {
-		cause, item string
-		live, ok    bool
-	}{
-		{`{"Op":"lstat","Path":"shop/data/there","Err":2}`, "there", true, true},
-		{`{"message":"lstat shop/data/there: no such file or directory"}`, "there", true, true},
-		{`{}`, "gone", true, true},
-		{`{}`, "gone", false, false},
-		{`{"Op":"read","Path":"shop/data/there","Err":5}`, "there", true, false},
-	} {
-		said := fmt.Sprintf(`SAID={"message_type":"error","error":%s,"during":"archival","item":"%s/shop/data/%s"}`,
-			c.cause, at.top, c.item)
-		_, err := r.save(t.Context(), call{args: []string{"backup"}, env: []string{said}, mount: at}, Source{Live: c.live})
-		if (err == nil) != c.ok || strings.Contains(fmt.Sprint(err), "message_type") {
-			t.Errorf("%+v: %v", c, err)
-		}
+	said := fmt.Sprintf(`SAID={"message_type":"error","error":{},"during":"archival","item":"%s/shop/data/gone"}`, at.top)
+	_, err = r.save(t.Context(), call{args: []string{"backup"}, env: []string{said}, mount: at})
+	if err == nil || strings.Contains(err.Error(), "message_type") {
+		t.Errorf("got %v", err)
 	}
 }
 
@@ -331,7 +318,7 @@ func TestAnUnreadableFileIsNamedAndTheRestIsSaved(t *testing.T) {
 echo '{"message_type":"summary","snapshot_id":"12345678","files_new":2}'; exit 3`)
 	at, err := r.mount(t.TempDir(), "shop/data", false)
 	must(t, err)
-	saved, err := r.save(t.Context(), call{args: []string{"backup"}, mount: at}, Source{})
+	saved, err := r.save(t.Context(), call{args: []string{"backup"}, mount: at})
 	if err != nil || saved.Damaged != `"bad"` {
 		t.Errorf("%+v, %v", saved, err)
 	}

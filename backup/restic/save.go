@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -42,8 +40,8 @@ type Job struct {
 // Source is where a volume's files are on this machine.
 type Source struct {
 	Dir, Peer string
-	// Live: pods write to it meanwhile, so a file that vanishes is no failure.
-	Live bool
+	// Copied: the files are a temporary copy, so their inodes and ctimes say nothing.
+	Copied bool
 	// Linked: unchanged files are hard links to those of the snapshot before, so their ctime says nothing.
 	Linked bool
 }
@@ -82,7 +80,7 @@ func (r Repository) Save(ctx context.Context, job Job, from Source) (Saved, erro
 	}
 	var saved Saved
 	err = r.whenUnlocked(ctx, func() (err error) {
-		saved, err = r.save(ctx, c, from)
+		saved, err = r.save(ctx, c)
 		return err
 	})
 	if err == nil && saved.Damaged != "" && !job.Partial {
@@ -117,7 +115,7 @@ func comparison(earlier []snapshot, from Source, now time.Time) []string {
 	}
 	flags := []string{"--parent", parent.ID}
 	switch {
-	case parent.tag(peerTag) != from.Peer: // a copy has other inodes and ctimes
+	case parent.tag(peerTag) != from.Peer, from.Copied: // a copy has other inodes and ctimes
 		flags = append(flags, "--ignore-inode")
 	case from.Linked:
 		flags = append(flags, "--ignore-ctime")
@@ -139,9 +137,8 @@ type message struct {
 	Bytes    int64  `json:"total_bytes_processed"`
 	Added    int64  `json:"data_added"`
 
-	During string          `json:"during"`
-	Item   string          `json:"item"`
-	Error  json.RawMessage `json:"error"`
+	During string `json:"during"`
+	Item   string `json:"item"`
 }
 
 type progress struct {
@@ -150,7 +147,7 @@ type progress struct {
 	BytesDone int64 `json:"bytes_done"`
 }
 
-func (r Repository) save(ctx context.Context, c call, from Source) (saved Saved, err error) {
+func (r Repository) save(ctx context.Context, c call) (saved Saved, err error) {
 	ctx, stop := stall.Watch(ctx, stallTime)
 	defer stop()
 	var last progress
@@ -166,21 +163,15 @@ func (r Repository) save(ctx context.Context, c call, from Source) (saved Saved,
 			stall.Progress(ctx)
 		}
 	}}
-	vanished, unread := 0, []string(nil)
+	var unread []string
 	c.stderr = func(line []byte) {
 		var m message
-		switch err := json.Unmarshal(line, &m); {
-		case err != nil || m.Type != "error" || m.During == "scan": // the scan only counts
-		case from.Live && m.vanished(c.mount):
-			vanished++
-		default:
-			name, _ := m.file(c.mount)
-			unread = append(unread, name)
+		if json.Unmarshal(line, &m) == nil && m.Type == "error" && m.During != "scan" { // the scan only counts
+			unread = append(unread, m.file(c.mount))
 		}
 	}
 	err = r.run(ctx, c)
-	nothingRead := len(unread) > 0 && saved.Files == 0
-	if errors.Is(err, errIncomplete) && vanished+len(unread) > 0 && !nothingRead {
+	if errors.Is(err, errIncomplete) && len(unread) > 0 && saved.Files > 0 {
 		saved.Damaged, err = damage.List(unread), nil
 	}
 	if err == nil && saved.Snapshot == "" {
@@ -189,18 +180,7 @@ func (r Repository) save(ctx context.Context, c call, from Source) (saved Saved,
 	return saved, err
 }
 
-// vanished tells whether an error is about a file that was deleted while restic ran. Version 0.14 prints an error's
-// fields, if it has any, instead of its text.
-func (m message) vanished(at *mount) bool {
-	if bytes.Contains(m.Error, []byte(`"Err":2}`)) || bytes.Contains(m.Error, []byte("no such file or directory")) {
-		return true
-	}
-	name, ok := m.file(at)
-	_, err := os.Lstat(filepath.Join(at.dir, name))
-	return ok && errors.Is(err, fs.ErrNotExist)
-}
-
-// file is the path in the volume that an error is about, if it is inside.
-func (m message) file(at *mount) (name string, inside bool) {
-	return strings.CutPrefix(strings.TrimPrefix(strings.TrimPrefix(m.Item, at.top), "/"), at.claim+"/")
+// file is the path in the volume that an error is about.
+func (m message) file(at *mount) string {
+	return strings.TrimPrefix(strings.TrimPrefix(strings.TrimPrefix(m.Item, at.top), "/"), at.claim+"/")
 }

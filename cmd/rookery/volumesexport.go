@@ -19,8 +19,7 @@ func volumesExportCommand() *cobra.Command {
 S3 bucket (the name has the claim and the time), into a file with that name, or, with -, as
 a plain tar file to the standard output. A file that exists is replaced only with --overwrite.
 
-Pods may go on writing. The archive of a replicated volume has its files as they were at one
-moment; a local one is read file by file, so scale a database on it to 0 first.
+Pods keep running. The archive has the files as they were at one moment, or the command fails.
 ` + claimNames + "\n" + buckets,
 		Example: `  rookery volumes export shop/data /mnt/usb
   rookery volumes export data 's3://backups/shop?endpoint=https://nas:9000' -n shop

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/damage"
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
@@ -51,6 +52,10 @@ type Volumes struct {
 // the archive for whole.
 const leftOutTrailer, readsTrailer = "Rookery-Left-Out", "trailer"
 
+// failureTrailer carries the error that has ended an archive to a client that has readsFailure in its query. For other
+// clients the connection is broken instead.
+const failureTrailer, readsFailure = "Rookery-Failure", "failure"
+
 // readVolume answers with a tar archive, from the peer that has the volume.
 func (s *Server) readVolume(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("volume")
@@ -59,7 +64,7 @@ func (s *Server) readVolume(w http.ResponseWriter, r *http.Request) {
 		s.reply(w, nil, err)
 		return
 	}
-	w.Header().Set("Trailer", leftOutTrailer)
+	w.Header().Set("Trailer", leftOutTrailer+", "+failureTrailer)
 	out := &started{ResponseWriter: w}
 	if home == s.Self {
 		err = s.Volumes.Read(r.Context(), name, out)
@@ -72,6 +77,8 @@ func (s *Server) readVolume(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(leftOutTrailer, left.Files)
 	case !out.yes:
 		s.reply(w, nil, err)
+	case r.URL.Query().Has(readsFailure):
+		w.Header().Set(failureTrailer, printable.Short(err.Error(), 1000))
 	default: // who asked has a part, and must not take it for the whole
 		s.Log.Warn("the archive of a volume is not complete", "volume", name, "err", err)
 		panic(http.ErrAbortHandler)
@@ -145,7 +152,7 @@ func (c *Client) Scrub(ctx context.Context) (all []inventory.Scrub, err error) {
 // ReadVolume returns a tar archive of a volume's files, which the caller closes. Reading fails if it is cut off,
 // and ends with a [damage.LeftOut] if it lacks files.
 func (c *Client) ReadVolume(ctx context.Context, volume string) (io.ReadCloser, error) {
-	resp, err := c.open(ctx, http.MethodGet, "archives/"+url.PathEscape(volume)+"?"+readsTrailer, nil)
+	resp, err := c.open(ctx, http.MethodGet, "archives/"+url.PathEscape(volume)+"?"+readsTrailer+"&"+readsFailure, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -160,6 +167,9 @@ type archiveBody struct {
 
 func (b archiveBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
+	if err == io.EOF && b.of.Trailer.Get(failureTrailer) != "" {
+		return n, errors.New(b.of.Trailer.Get(failureTrailer))
+	}
 	if err == io.EOF && b.of.Trailer.Get(leftOutTrailer) != "" {
 		return n, &damage.LeftOut{Files: b.of.Trailer.Get(leftOutTrailer)}
 	}

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -31,6 +33,26 @@ func TestAnArchiveThatItsPeerDoesNotSurviveIsExplained(t *testing.T) {
 	defer files.Close()
 	if _, err := io.ReadAll(files); !strings.Contains(fmt.Sprint(err), "peer has stopped sending") {
 		t.Errorf("read: %v", err)
+	}
+}
+
+func TestAnArchiveThatFailsAtItsEndSaysWhy(t *testing.T) {
+	s := &Server{Self: "h1", Volumes: Volumes{
+		Home: func(context.Context, string) (string, error) { return "h1", nil },
+		Read: func(_ context.Context, _ string, w io.Writer) error {
+			_, err := io.WriteString(w, "tar")
+			return errors.Join(err, errors.New("the files have changed"))
+		},
+	}}
+	home := httptest.NewServer(http.HandlerFunc(s.readVolume))
+	defer home.Close()
+	files, err := (&Client{Base: home.URL, HTTP: home.Client()}).ReadVolume(t.Context(), "pv")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer files.Close()
+	if _, err := io.ReadAll(files); fmt.Sprint(err) != "the files have changed" {
+		t.Errorf("got %v", err)
 	}
 }
 

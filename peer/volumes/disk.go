@@ -122,15 +122,8 @@ func (v *Volumes) uploadRoom(name string, spooled int64) (int64, error) {
 
 // openReplicated opens the store that a pool has. If it has none it gets one: on btrfs where that can be had.
 func (v *Volumes) openReplicated(dir string) (pools.Store, error) {
-	if dir == filepath.Join(v.cfg.Dir, "replicated") { // the default pool's comes before any snapshot
-		pods, err := freeze.Open(freeze.Config{
-			File: filepath.Join(dir, "frozen"), Volumes: v.Survey.PVs, Sandboxes: v.cfg.Agent.Sandboxes, Freezer: v.cfg.Freezer,
-			Paused: v.cfg.Paused,
-		})
-		if err != nil {
-			return nil, err
-		}
-		v.frozen.Store(pods)
+	if _, err := v.freezer(); err != nil {
+		return nil, err
 	}
 	if !plain.Used(dir) {
 		if err := os.MkdirAll(dir, 0o700); err != nil { // it may be on a disk of its own
@@ -152,11 +145,30 @@ func (v *Volumes) openReplicated(dir string) (pools.Store, error) {
 	return plain.Open(plain.Config{Dir: dir, Freeze: v.Files.Guard(v.freeze)})
 }
 
+// freezer returns what freezes this peer's pods. The first call thaws those that an earlier daemon has left frozen.
+func (v *Volumes) freezer() (_ *freeze.Pods, err error) {
+	v.frozenMu.Lock()
+	defer v.frozenMu.Unlock()
+	if v.frozen != nil {
+		return v.frozen, nil
+	}
+	file, former := filepath.Join(v.cfg.Dir, "frozen"), filepath.Join(v.cfg.Dir, "replicated", "frozen") // of 0.5.0
+	if data, err := os.ReadFile(former); err == nil {                                                    // it may be on another disk
+		if err := errors.Join(os.WriteFile(file, data, 0o600), os.Remove(former)); err != nil {
+			return nil, fmt.Errorf("move the list of frozen pods: %w", err)
+		}
+	}
+	v.frozen, err = freeze.Open(freeze.Config{
+		File: file, Volumes: v.Survey.PVs, Sandboxes: v.cfg.Agent.Sandboxes, Freezer: v.cfg.Freezer, Paused: v.cfg.Paused,
+	})
+	return v.frozen, err
+}
+
 // freeze holds the pods and the mounts of a volume still, for the copier and the store.
 func (v *Volumes) freeze(ctx context.Context, name string) (thaw func() error, any bool, err error) {
-	pods := v.frozen.Load()
-	if pods == nil {
-		return nil, false, errors.New("the replicated volumes are not open yet")
+	pods, err := v.freezer()
+	if err != nil {
+		return nil, false, err
 	}
 	return v.Mounts.Freeze(pods.Freeze)(ctx, name)
 }

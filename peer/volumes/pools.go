@@ -87,6 +87,7 @@ func (v *Volumes) RunPools(ctx context.Context) error {
 	p, core := v.pools, v.cfg.API.Informers().Core().V1()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.Run(ctx) })
+	g.Go(func() error { v.recoverLocal(ctx); return nil })
 	g.Go(func() error {
 		stop, err := follow.Watch(ctx, v.log, follow.Handlers{
 			core.PersistentVolumes().Informer(): follow.Each(func(any) { p.changed() }),

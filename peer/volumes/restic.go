@@ -9,6 +9,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 var errNoRestic = errors.New("no restic repository is set: run `rookery backup schedule --restic REPOSITORY`")
@@ -69,13 +70,10 @@ func (v *Volumes) SaveToRestic(ctx context.Context, job restic.Job) (saved resti
 		return home.SaveToRestic(ctx, job)
 	}
 	err = v.withRestic(nil, func(r restic.Repository) error {
-		return v.Files.Visit(ctx, job.Volume, func(dir string, live bool) (err error) {
-			source := restic.Source{Dir: dir, Peer: v.cfg.Self, Live: live}
-			if !live { // the copier has found it in this cache
-				pv, err := v.Survey.PVs.Get(job.Volume)
-				if err != nil {
-					return err
-				}
+		return v.Files.Visit(ctx, job.Volume, func(dir string, copied bool) (err error) {
+			source := restic.Source{Dir: dir, Peer: v.cfg.Self, Copied: copied}
+			// A volume that is not in this cache is a local one: the copier would not have found it either.
+			if pv, err := v.Survey.PVs.Get(job.Volume); err == nil && volume.Kind(pv) == volume.KindReplicated {
 				_, source.Linked = v.Opened(pv)
 			}
 			saved, err = r.Save(ctx, job, source)

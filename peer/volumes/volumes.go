@@ -5,6 +5,7 @@ package volumes
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -15,7 +16,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
 	snapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned"
@@ -142,7 +142,10 @@ type Volumes struct {
 	log    *slog.Logger
 	pools  *pooling
 	events record.EventBroadcaster
-	frozen atomic.Pointer[freeze.Pods] // nil until the replicated store is opened
+	run    string // differs for each daemon
+
+	frozenMu sync.Mutex
+	frozen   *freeze.Pods // nil until [Volumes.freezer] has succeeded
 }
 
 // New makes the parts; none changes the disk before it runs.
@@ -156,7 +159,7 @@ func New(cfg Config) (*Volumes, error) {
 	if cfg.Mounts == nil {
 		cfg.Mounts = mounts.NewKernelTable(log)
 	}
-	v := &Volumes{Client: client, cfg: cfg, log: log, events: record.NewBroadcaster()}
+	v := &Volumes{Client: client, cfg: cfg, log: log, events: record.NewBroadcaster(), run: rand.Text()}
 	if v.pools, err = newPooling(v); err != nil {
 		return nil, err
 	}
@@ -172,7 +175,7 @@ func New(cfg Config) (*Volumes, error) {
 	pvs, claims := core.PersistentVolumes(), core.PersistentVolumeClaims()
 	v.Files = files.New(files.Config{
 		Self: cfg.Self, Client: client, Cached: pvs.Lister(), Local: v.pools.Local(), Replicated: v.Copier, Agent: cfg.Agent,
-		Use: v.pools.Use,
+		Use: v.pools.Use, Live: v.live,
 	})
 	v.Mounts = mounts.New(mounts.Config{
 		Self: cfg.Self, Client: client, Snapshots: kept, Claims: claims.Lister(), Volumes: pvs.Lister(), Copier: v.Copier,

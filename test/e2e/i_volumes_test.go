@@ -92,9 +92,9 @@ func TestReplicatedVolumesWithoutBtrfs(t *testing.T) {
 		last = now
 	}
 	t.Logf("the pod stood still for %.2f s at most", longest)
-	if _, err := os.Stat(filepath.Join(replicated, "frozen")); err == nil {
+	if _, err := os.Stat(filepath.Join(replicated, "..", "frozen")); err == nil {
 		eventually(t, patience, func() error {
-			if _, err := os.Stat(filepath.Join(replicated, "frozen")); err == nil {
+			if _, err := os.Stat(filepath.Join(replicated, "..", "frozen")); err == nil {
 				return fmt.Errorf("the pod stands still")
 			}
 			return nil

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/archive"
+	"github.com/rundigitalplatform/rookery/volume/plain"
 )
 
 // Replicated are the volumes that have copies on other peers. Package copies has them.
@@ -43,6 +44,8 @@ type Config struct {
 	Agent      Agent
 	// Use keeps the files of a volume where they are until done is called, and fails while they are being moved.
 	Use func(name string) (done func(), err error)
+	// Live returns the way to read the local volume whose files are in dir.
+	Live func(name, dir string) (plain.Live, error)
 }
 
 // Volumes are the PersistentVolumes of this machine, of either kind. Its methods may be called concurrently.
@@ -154,14 +157,15 @@ func (v *Volumes) Home(ctx context.Context, name string) (string, error) {
 	return "", fmt.Errorf("volume %s is not managed by Rookery: read it where it is", name)
 }
 
-// Read writes an archive of a volume whose home this is: as it is at one moment if it is replicated, else file by file.
+// Read writes an archive of a volume whose home this is, as it is at one moment.
 func (v *Volumes) Read(ctx context.Context, name string, w io.Writer) error {
 	return v.Visit(ctx, name, func(dir string, _ bool) error { return archive.Write(ctx, w, dir) })
 }
 
-// Visit calls read with the directory of a volume whose home this is, in which it must change nothing. That is a
-// snapshot if the volume is replicated; else it is live, and pods write to it meanwhile.
-func (v *Volumes) Visit(ctx context.Context, name string, read func(dir string, live bool) error) error {
+// Visit calls read with the files of a volume whose home this is, as they are at one moment; read must change nothing.
+// copied means that they are a temporary copy of a local volume, with other inodes. For a local volume, Visit can fail
+// after read has succeeded: see [plain.Live.Visit].
+func (v *Volumes) Visit(ctx context.Context, name string, read func(dir string, copied bool) error) error {
 	pv, err := v.cfg.Cached.Get(name)
 	if apierrors.IsNotFound(err) { // the cache is empty when the daemon starts
 		pv, err = v.cfg.Client.CoreV1().PersistentVolumes().Get(ctx, name, metav1.GetOptions{})
@@ -173,25 +177,36 @@ func (v *Volumes) Visit(ctx context.Context, name string, read func(dir string, 
 		return err
 	}
 	if volume.Kind(pv) != volume.KindReplicated {
-		done, err := v.Use(pv)
-		if err != nil {
-			return err
-		}
-		defer done()
-		path, err := v.cfg.Local.Path(volume.Name(pv))
-		if err == nil {
-			err = settle(path)
-		}
-		if err != nil {
-			return err
-		}
-		return read(path, true)
+		return v.visitLocal(ctx, pv, read)
 	}
 	path, done, err := v.Snapshot(ctx, volume.Name(pv))
 	if err != nil {
 		return err
 	}
 	return errors.Join(read(path, false), done())
+}
+
+func (v *Volumes) visitLocal(ctx context.Context, pv *v1.PersistentVolume, read func(string, bool) error) error {
+	done, err := v.Use(pv)
+	if err != nil {
+		return err
+	}
+	defer done()
+	path, err := v.cfg.Local.Path(volume.Name(pv))
+	if err == nil {
+		err = settle(path)
+	}
+	if err != nil {
+		return err
+	}
+	live, err := v.cfg.Live(volume.Name(pv), path)
+	if err != nil {
+		return err
+	}
+	if v.unused(pv) == nil {
+		live.Freeze = nil
+	}
+	return live.Visit(ctx, read)
 }
 
 // snapshotter is a [Replicated] that gives out a snapshot without making files of it.

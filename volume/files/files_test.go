@@ -24,6 +24,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/archive"
+	"github.com/rundigitalplatform/rookery/volume/plain"
 )
 
 // oneVolume is a store with one volume, which is a plain directory.
@@ -71,6 +72,7 @@ func newSite(t *testing.T, awaits bool) site {
 	s.Volumes = New(Config{
 		Self: "h1", Client: fake.NewClientset(pv), Cached: corelisters.NewPersistentVolumeLister(cached),
 		Local: oneVolume{dir: s.dir}, Agent: usedBy(""),
+		Live: func(_, dir string) (plain.Live, error) { return plain.Live{Dir: dir}, nil },
 	})
 	return s
 }
@@ -116,6 +118,14 @@ func TestAVolumeIsFilledWholeOrNotAtAll(t *testing.T) {
 	s.fill(http.NoBody, "has files already", 1)
 	if err := errors.Join(s.mount(), s.Read(t.Context(), s.name, io.Discard)); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestALocalVolumeThatChangesWhileItIsReadFails(t *testing.T) {
+	s := newSite(t, false)
+	err := s.Visit(t.Context(), s.name, func(string, bool) error { return os.WriteFile(filepath.Join(s.dir, "a"), nil, 0o600) })
+	if !strings.Contains(fmt.Sprint(err), "changed while they were read") {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -22,8 +22,7 @@ function BackUp({ backups: { to, peer, restic, volumes: scheduled }, close }: Cl
     <Dialog title="Back up now" onClose={close} action={{ label: "Back up", run }}>
       <p>{peer} saves all objects and Secrets in <code>{to}</code>, and reads the file back. Applications keep running.
         The schedule never deletes this backup.</p>
-      <CheckField label={`With the files of all volumes${restic ? ", by restic" : ""}`} value={volumes} onValue={setVolumes}
-        hint="A local volume is read while its pods write: stop a database on one first." />
+      <CheckField label={`With the files of all volumes${restic ? ", by restic" : ""}`} value={volumes} onValue={setVolumes} />
     </Dialog>
   );
 }
