@@ -17,13 +17,17 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/delivery/helmcmd"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/jail"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/synccmd"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cmdline"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/perform"
 	"github.com/rundigitalplatform/rookery/delivery/run"
 )
 
-func main() { os.Exit(dispatch(os.Args[1:])) }
+func main() {
+	cmdline.HideSecrets()
+	os.Exit(dispatch(os.Args[1:]))
+}
 
 // work is what the daemon has started the program for.
 func work(ctx context.Context, job delivery.Job, log *slog.Logger) (delivery.Result, error) {

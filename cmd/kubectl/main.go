@@ -19,6 +19,7 @@ import (
 	"k8s.io/kubectl/pkg/cmd/plugin"
 	"k8s.io/kubectl/pkg/cmd/util"
 
+	"github.com/rundigitalplatform/rookery/cmd/internal/cmdline"
 	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
 	_ "github.com/rundigitalplatform/rookery/cmd/internal/headroom"
 	"github.com/rundigitalplatform/rookery/cmd/kubectl/compose"
@@ -27,6 +28,7 @@ import (
 )
 
 func main() {
+	cmdline.HideSecrets()
 	streams := genericiooptions.IOStreams{In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr}
 	if len(os.Args) > 1 && os.Args[1] == handover.Compose {
 		os.Exit(compose.Main(os.Args[2:], streams))

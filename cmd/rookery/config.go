@@ -179,7 +179,7 @@ func (c *config) peerFlags(f *pflag.FlagSet) {
 func (c *config) joinFlags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.Join, "join", nil,
 		"HOST or HOST:PORT of any peer of the cluster to join, or several of them; needed once")
-	f.StringVar(&c.Token, "token", "", "token to join with, from 'rookery token create'; needed once")
+	f.StringVar(&c.Token, "token", "", "token to join with, from 'rookery token create'; needed once. The flag reads it from standard input if it is -")
 	f.BoolVar(&c.Witness, "witness", false,
 		"only vote: run no pods, and have no key of the cluster to sign with. Fixed when the machine joins")
 }

@@ -57,6 +57,9 @@ func upDetached(ctx context.Context, cfg config) error {
 	defer os.RemoveAll(filepath.Dir(socket)) // nobody reads it any more
 	cmd := exec.Command(self, args...)
 	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+socket)
+	if cfg.Token != "" {
+		cmd.Env = append(cmd.Env, variableOf("token")+"="+cfg.Token)
+	}
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
@@ -98,13 +101,14 @@ func (c *config) program() (string, error) {
 	return os.Executable()
 }
 
-// inForeground are the arguments of the daemon: those that were given, without what is done before it starts.
+// inForeground returns the arguments of the daemon: those that were given, without what is done before it starts, and
+// without the join token, because every local user can read a process's arguments.
 func inForeground(given []string) (args []string) {
 	for i := 0; i < len(given); i++ {
 		switch a := given[i]; {
-		case a == "--bundle":
+		case a == "--bundle", a == "--token":
 			i++ // and its value
-		case a == "-d", strings.HasPrefix(a, "--detach"), strings.HasPrefix(a, "--bundle="):
+		case a == "-d", strings.HasPrefix(a, "--detach"), strings.HasPrefix(a, "--bundle="), strings.HasPrefix(a, "--token="):
 		default:
 			args = append(args, a)
 		}

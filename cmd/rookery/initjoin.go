@@ -53,9 +53,9 @@ func joinCommand() *cobra.Command {
 	c := cli.Local(&cobra.Command{
 		Use: "join ADDRESS", Short: "Make this machine a peer of the cluster at an address", Args: oneAddress,
 		Example: `  # 'rookery token create' on any peer prints the address and the token
-  sudo rookery join 192.168.1.10 --token TOKEN --detach
+  sudo rookery join 192.168.1.10 --detach --token - <<<TOKEN
   # Only vote, as the third machine beside two
-  sudo rookery join 192.168.1.10 --token TOKEN --witness --detach`,
+  sudo rookery join 192.168.1.10 --witness --detach --token - <<<TOKEN`,
 		Long: "This is 'rookery up --join ADDRESS', where ADDRESS is HOST or HOST:PORT of any peer. " + formOfUp,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := c.Flags().Set("join", args[0]); err != nil {
@@ -80,6 +80,22 @@ func oneAddress(_ *cobra.Command, args []string) error {
 		return errors.New("name one peer, and give a --token; `rookery token create` there prints both")
 	}
 	return nil
+}
+
+// readToken replaces `--token -` by the token on standard input, where neither ps nor sudo's log shows it.
+func (c *config) readToken(cmd *cobra.Command) (err error) {
+	switch {
+	case c.Token != "-":
+		return nil
+	case cli.IsTerminal(os.Stdin):
+		c.Token, err = askHidden(cmd, "Join token")
+	default:
+		c.Token, err = cli.ReadText("-", interruptible(cmd.Context(), cmd.InOrStdin()))
+	}
+	if err == nil && strings.TrimSpace(c.Token) == "" {
+		return errors.New("standard input has no token for `--token -`; `rookery token create` on a peer prints the whole line")
+	}
+	return err
 }
 
 // canJoin is an error unless this machine is no peer yet, or one of the token's cluster.

@@ -17,12 +17,15 @@ import (
 	_ "time/tzdata" // CronJobs name time zones, and a small machine may have no list of them
 
 	"golang.org/x/term"
+
+	"github.com/rundigitalplatform/rookery/cmd/internal/cmdline"
 )
 
 // version is stamped by the build.
 var version = "unknown"
 
 func main() {
+	cmdline.HideSecrets()
 	runCompanion(os.Args[1:])
 	if err := incompleteBuild(); err != nil && term.IsTerminal(int(os.Stderr.Fd())) { // programs read both streams
 		fmt.Fprintln(os.Stderr, "Warning:", err)

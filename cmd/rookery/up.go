@@ -42,9 +42,9 @@ func upCommand() *cobra.Command {
 		Example: `  # On the first machine: make a cluster, in the background
   sudo rookery up --detach
   # On each further machine: join it, with the line that 'rookery token create' prints
-  sudo rookery up --detach --join 192.168.1.10 --token TOKEN
+  sudo rookery up --detach --join 192.168.1.10 --token - <<<TOKEN
   # Only vote, as the third machine beside two
-  sudo rookery up --detach --witness --join 192.168.1.10 --token TOKEN
+  sudo rookery up --detach --witness --join 192.168.1.10 --token - <<<TOKEN
   # Start without internet
   sudo rookery up --detach --bundle site.tar.zst`,
 		Long: `On a machine that is no peer yet, 'rookery up' makes a cluster, or joins one with --join and
@@ -81,6 +81,9 @@ func (o *upOptions) flags(f *pflag.FlagSet) {
 
 // run reads the configuration and starts the peer, unless allowed says that the verb does not fit this machine.
 func (o *upOptions) run(c *cobra.Command, allowed func() error) (err error) {
+	if err := o.cfg.readToken(c); err != nil {
+		return err
+	}
 	if o.cfg.mended, err = mend(c.Flags()); err != nil {
 		return err
 	}

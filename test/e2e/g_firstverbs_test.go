@@ -36,8 +36,10 @@ func TestInitJoinAndReset(t *testing.T) {
 	expect("h2", "rookery down", true, "No peer runs")
 	expect("h2", "rookery reset </dev/null", false, "nothing was changed")
 	expect("h2", "echo y | rookery reset --grace 1s", true, "not a peer any more")
-	expect("h2", join, true, "joined the cluster")
-	expect("h1", "rookery token create", true, " --detach\n")
+	expect("h2", "echo "+token+" | rookery join 10.77.0.1 -d --token -", true, "joined the cluster")
+	expect("h2", "rookery down && "+join, true, "the peer runs")
+	expect("h2", `grep -l 'rk1\.[a-z0-9]' /proc/[0-9]*/cmdline 2>&- | wc -l`, true, "0\n")
+	expect("h1", "rookery token create", true, " --detach --token - <<<rk1.")
 	expect("h1", "rookery peers", true, "h2")
 
 	// What it has joined with may stay in its configuration, and so may a mistake.

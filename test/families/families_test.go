@@ -413,7 +413,7 @@ func TestIPv6Only(t *testing.T) {
 		w.shows("h1", "rookery get node "+h.Name+" -o jsonpath={.status.addresses[*].address}", h.IP+" "+h.Name)
 	}
 	w.shows("h2", "rookery status", "fd77::1", "fd77::3", "fd42:", "Nothing is wrong.")
-	w.shows("h2", "rookery token create", "rookery up --join fd77::2 --token rk1.")
+	w.shows("h2", "rookery token create", "rookery up --join fd77::2 --detach --token - <<<rk1.")
 	w.shows("h2", "rookery kubeconfig", "https://[fd77::2]:6443")
 	w.shows("client", "rookery get endpointslices", "kubernetes-ipv6")
 	p := w.pods()[0]

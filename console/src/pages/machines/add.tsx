@@ -46,7 +46,7 @@ export function AddDialog({ machines, onClose }: { machines: Machine[]; onClose:
         hint="It only votes and runs no pods: the tie-breaker for a site of two machines." />
       {created ? (
         <>
-          <Command text={`${up} --join ${shellWord(created.address)} --token ${shellWord(created.token)} --detach`} />
+          <Command text={`${up} --join ${shellWord(created.address)} --detach --token - <<<${shellWord(created.token)}`} />
           <p class="soft small">
             With systemd, write <code>join</code> and <code>token</code>{witness && <> and <code>witness: true</code></>} into
             its configuration file, and start the unit instead. The token is shown only now,
