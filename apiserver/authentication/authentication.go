@@ -59,6 +59,7 @@ func New(cfg Config) (authenticator.Request, error) {
 	}
 	// 10 s, as kube-apiserver: a deleted pod's token may work that much longer.
 	tokens := unlessEnded(tokencache.New(tokenunion.NewFailOnError(all...), false, 10*time.Second, 0), cfg.SessionEnded)
+	tokens = withTokenLimits(tokens)
 
 	known := []authenticator.Request{cfg.Components}
 	if cfg.ClientCAs != nil {

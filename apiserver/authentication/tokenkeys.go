@@ -20,6 +20,9 @@ func FixedKeys(keys ...*ecdsa.PrivateKey) TokenKeys {
 
 // Signed tells whether one of the keys has signed a token; it may have run out.
 func (k TokenKeys) Signed(token string) bool {
+	if checkToken(token) != nil {
+		return false
+	}
 	parsed, err := jwt.ParseSigned(token)
 	return err == nil && k.claims(parsed) == nil
 }
