@@ -23,6 +23,7 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery/supervise"
 	"github.com/rundigitalplatform/rookery/fence/lease"
 	keyexchange "github.com/rundigitalplatform/rookery/keyring/exchange"
+	"github.com/rundigitalplatform/rookery/machines/bundle/trust"
 	"github.com/rundigitalplatform/rookery/peer/certificates"
 	"github.com/rundigitalplatform/rookery/peer/imageupdate"
 	"github.com/rundigitalplatform/rookery/peer/metrics"
@@ -66,7 +67,7 @@ func (p *Peer) composeAPI() (err error) {
 		ConsolePeers: p.roster.Consoles, SiteAddresses: p.siteConsoles, Leader: p.store.Leader, Fenced: fencedPod(p),
 		Faulty:            func() bool { return p.roster.Faulty(id.Name()) },
 		TolerationSeconds: int64(cfg.EvictAfter.Seconds()), Components: p.components(),
-		IngressProblems: cfg.Ingress.ACME.Problems, SettingsProblem: alert.Check, AttributesProblem: volume.CheckAttributes,
+		IngressProblems: cfg.Ingress.ACME.Problems, SettingsProblem: checkSettings, AttributesProblem: volume.CheckAttributes,
 		ValueProblem: valueProblem, ClassProblem: volume.CheckClass, ImagePins: p.imageUpdates.Pin,
 		OwnKinds:      admission.Validators{delivery.Resource().GroupResource(): delivery.Admit},
 		Normalizers:   admission.Normalizers{delivery.Resource().GroupResource(): delivery.Normalize},
@@ -135,4 +136,9 @@ func (p *Peer) composeShared() error {
 	})
 	p.sources, err = newSupervisor(p)
 	return err
+}
+
+// checkSettings returns an error for a ConfigMap that Rookery itself reads, and could not use.
+func checkSettings(namespace, name string, data map[string]string) error {
+	return errors.Join(alert.Check(namespace, name, data), trust.Check(namespace, name, data))
 }

@@ -116,16 +116,22 @@ type keyStore interface {
 	Set(ctx context.Context, key bundle.PublicKey, trusted bool) error
 }
 
-// trustedKeys are the site's, or on a witness that machine's own.
-func trustedKeys(ctx context.Context) (store keyStore, keys []bundle.PublicKey, err error) {
+// openKeyStore returns the site's keys, or on a witness that machine's own.
+func openKeyStore() (keyStore, error) {
 	if votes, _ := identity.IsWitness(dataDir()); votes && len(target.args()) == 0 { // without a peer it fails
-		store = selfupdate.KeyFile(dataDir())
-	} else if api, err := dialAPI(); err != nil {
-		return nil, nil, err
-	} else {
-		store = trust.New(api)
+		return selfupdate.KeyFile(dataDir()), nil
 	}
-	keys, err = store.Keys(ctx)
+	api, err := dialAPI()
+	if err != nil {
+		return nil, err
+	}
+	return trust.New(api), nil
+}
+
+func trustedKeys(ctx context.Context) (store keyStore, keys []bundle.PublicKey, err error) {
+	if store, err = openKeyStore(); err == nil {
+		keys, err = store.Keys(ctx)
+	}
 	return store, keys, err
 }
 
@@ -156,7 +162,7 @@ own, for updates of its program: run this there, too.`,
 			if err != nil {
 				return err
 			}
-			store, _, err := trustedKeys(c.Context())
+			store, err := openKeyStore()
 			if err == nil {
 				err = store.Set(c.Context(), key, true)
 			}

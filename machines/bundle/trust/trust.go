@@ -6,8 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -15,12 +13,10 @@ import (
 	"k8s.io/client-go/kubernetes"
 	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/util/retry"
-
-	"github.com/rundigitalplatform/rookery/machines/bundle"
 )
 
 const (
-	keysName    = "rookery-bundle-keys" // each value is a public key
+	keysName    = "rookery-bundle-keys" // each value is a public key, or blank
 	recordsName = "rookery-bundles"     // each value is a Record in JSON, by the bundle's name
 
 	// pruneAnnotation is delivery.PruneAnnotation. A Source that has brought a key must not take all keys along.
@@ -33,57 +29,6 @@ type Store struct{ maps corev1.ConfigMapInterface }
 // New asks nothing yet.
 func New(client kubernetes.Interface) Store {
 	return Store{client.CoreV1().ConfigMaps(metav1.NamespaceSystem)}
-}
-
-// Keys are those that may sign bundles for this site. A value that is no key is an error: without it the site might
-// take unsigned bundles.
-func (s Store) Keys(ctx context.Context) (keys []bundle.PublicKey, err error) {
-	object, err := s.read(ctx, keysName)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range slices.Sorted(maps.Keys(object.Data)) {
-		key, err := bundle.ParsePublicKey(object.Data[name])
-		if err != nil {
-			return nil, fmt.Errorf("correct %s in the ConfigMap kube-system/%s: %w", name, keysName, err)
-		}
-		keys = append(keys, key)
-	}
-	return keys, nil
-}
-
-// Set trusts a key, or ends that.
-func (s Store) Set(ctx context.Context, key bundle.PublicKey, trusted bool) error {
-	return s.change(ctx, keysName, func(data map[string]string) error {
-		maps.DeleteFunc(data, func(_, text string) bool {
-			other, err := bundle.ParsePublicKey(text)
-			return err == nil && key.Equal(other)
-		})
-		if _, taken := data[key.ID()]; taken && trusted {
-			return fmt.Errorf("another key with the ID %s is trusted already: distrust that one first", key.ID())
-		}
-		if trusted {
-			data[key.ID()] = key.String()
-		}
-		return nil
-	})
-}
-
-// Adopt trusts the key that has signed a bundle, if the site has no key and has had no bundle. So a bundle that a
-// service names at each start does not bring back a key that was distrusted.
-func (s Store) Adopt(ctx context.Context, info bundle.Info) (trusted bool, err error) {
-	keys, err := s.Keys(ctx)
-	if err != nil || len(keys) > 0 || info.Key == "" {
-		return false, err
-	}
-	if records, err := s.Records(ctx); err != nil || len(records) > 0 {
-		return false, err
-	}
-	key, err := bundle.ParsePublicKey(info.Key)
-	if err == nil {
-		err = s.Set(ctx, key, true)
-	}
-	return err == nil, err
 }
 
 // Records are by the bundles' names.
@@ -137,6 +82,7 @@ func (s Store) read(ctx context.Context, name string) (*v1.ConfigMap, error) {
 	return object, nil
 }
 
+// change edits the data of a ConfigMap, and deletes the ConfigMap if no data is left.
 func (s Store) change(ctx context.Context, name string, edit func(data map[string]string) error) error {
 	raced := func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 	return retry.OnError(retry.DefaultRetry, raced, func() error {
@@ -151,9 +97,13 @@ func (s Store) change(ctx context.Context, name string, edit func(data map[strin
 		if err := edit(object.Data); err != nil {
 			return err
 		}
-		if exists {
+		switch {
+		case len(object.Data) == 0 && !exists:
+		case len(object.Data) == 0:
+			err = s.maps.Delete(ctx, name, *metav1.NewRVDeletionPrecondition(object.ResourceVersion))
+		case exists:
 			_, err = s.maps.Update(ctx, object, metav1.UpdateOptions{})
-		} else {
+		default:
 			_, err = s.maps.Create(ctx, object, metav1.CreateOptions{})
 		}
 		if err != nil {
