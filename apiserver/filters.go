@@ -26,6 +26,7 @@ import (
 // filter wraps a handler. Read from the bottom up it is the order in which a
 // request passes; docs/design/api.md explains it.
 func (s *Server) filter(h http.Handler, authn authenticator.Request, authz authorizer.Authorizer) http.Handler {
+	h = withCompleteLogs(h)
 	h = s.withBodyCheck(h)
 	h = filters.WithAuthorization(h, authz, s.codecs)
 	h = s.withSessions(h)

@@ -30,8 +30,9 @@ func (a agents) GetConnectionInfo(ctx context.Context, node ktypes.NodeName) (*k
 	if err != nil {
 		return nil, apierrors.NewServiceUnavailable(fmt.Sprintf("reach the agent of node %q: %v", node, err))
 	}
+	transport = watchLog(ctx, transport)
 	var translates []string
-	if info, known := request.RequestInfoFrom(ctx); known && info.Subresource == "exec" {
+	if info, known := request.RequestInfoFrom(ctx); known && (info.Subresource == "exec" || info.Subresource == "attach") {
 		// All agents speak WebSocket v5. Translated here, a command whose peer dies would seem to have succeeded.
 		translates = []string{string(features.ExtendWebSocketsToKubelet)}
 	}

@@ -6,18 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"regexp"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/tools/remotecommand"
-	"k8s.io/client-go/util/exec"
-	"k8s.io/streaming/pkg/httpstream"
 
+	"github.com/rundigitalplatform/rookery/internal/wire/execwire"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -41,23 +36,8 @@ func exitFor(reason podoptions.NotStarted) error {
 	return &ExitError{Code: reason.Code(), Reason: reason.Error()}
 }
 
-// runtimeError finds the cause in what Kubernetes' streaming library says of an exec that the runtime has refused. Its
-// client drops all but that text. A clause that ends with the container's ID is left out.
-var runtimeError = regexp.MustCompile(`(?s)error executing command in container: (?:[^:]* [0-9a-f]+: )?(.*)`)
-
-// checkedWriter ends a stream at a failure to write, which client-go only logs: a dump would be cut in silence.
-type checkedWriter struct {
-	io.Writer
-	fail context.CancelCauseFunc
-}
-
-func (w checkedWriter) Write(b []byte) (int, error) {
-	n, err := w.Writer.Write(b)
-	if err != nil {
-		w.fail(err)
-	}
-	return n, err
-}
+// upToContainerID matches the clauses of a peer's message that come before the runtime's own reason.
+var upToContainerID = regexp.MustCompile(`^.*? [0-9a-f]{4,}: `)
 
 // Exit is an [*ExitError], or nil for 0.
 func Exit(code int) error {
@@ -75,24 +55,19 @@ func (p *Project) Exec(ctx context.Context, c Container, command []string, o pod
 	if streams.Tty {
 		streams.Stderr = nil
 	}
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	if streams.Stdout != nil {
-		streams.Stdout = checkedWriter{streams.Stdout, fail}
-	}
 	err := p.stream(ctx, c.Pod, "exec", streams, &v1.PodExecOptions{
 		Container: c.Container, Command: o.Command(command),
 		Stdin: streams.Stdin != nil, Stdout: streams.Stdout != nil, Stderr: streams.Stderr != nil, TTY: streams.Tty,
 	})
-	return execError(cmp.Or(context.Cause(ctx), err), fmt.Sprintf("run %s in %s", command[0], c.Name))
+	return execError(err, fmt.Sprintf("run %s in %s", command[0], c.Name))
 }
 
 func execError(err error, doing string) error {
-	if ended, ok := errors.AsType[exec.CodeExitError](err); ok || err == nil {
-		return Exit(ended.Code)
+	if _, ended := errors.AsType[*ExitError](err); ended || err == nil {
+		return err
 	}
-	if cause := runtimeError.FindStringSubmatch(err.Error()); cause != nil {
-		return exitFor(podoptions.NotStarted(doing + ": " + cause[1]))
+	if failure, is := errors.AsType[execwire.Failure](err); is {
+		return exitFor(podoptions.NotStarted(doing + ": " + upToContainerID.ReplaceAllString(string(failure), "")))
 	}
 	// These messages are Kubernetes', which has no types for them. The first is that of an earlier version's API.
 	for _, words := range []string{"error sending request: ", "error dialing backend: "} {
@@ -101,8 +76,8 @@ func execError(err error, doing string) error {
 				doing, cause)
 		}
 	}
-	if strings.Contains(err.Error(), "error reading from error stream") {
-		return fmt.Errorf("%s: the connection broke, so its output may be incomplete; see `rookery status` (%w)", doing, err)
+	if errors.Is(err, execwire.ErrBroken) {
+		return fmt.Errorf("%s: its output may be incomplete; see `rookery status` (%w)", doing, err)
 	}
 	return fmt.Errorf("%s: %w", doing, err)
 }
@@ -125,24 +100,4 @@ func (p *Project) shell(ctx context.Context, c Container, o podoptions.Exec, scr
 		return fmt.Errorf("container %s: %s", c.Name, strings.TrimSpace(out.String()))
 	}
 	return fmt.Errorf("this needs sh in container %s: %v", c.Name, err) // not %w: the code is the shell's
-}
-
-func (p *Project) stream(ctx context.Context, pod, verb string, streams Streams, options runtime.Object) error {
-	url := p.api.CoreV1().RESTClient().Post().Namespace(p.Namespace).Resource("pods").Name(pod).SubResource(verb).
-		VersionedParams(options, scheme.ParameterCodec).URL()
-	websocket, err := remotecommand.NewWebSocketExecutor(p.client.Config, http.MethodGet, url.String())
-	if err != nil {
-		return err
-	}
-	spdy, err := remotecommand.NewSPDYExecutor(p.client.Config, http.MethodPost, url)
-	if err != nil {
-		return err
-	}
-	either, err := remotecommand.NewFallbackExecutor(websocket, spdy, func(err error) bool {
-		return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
-	})
-	if err != nil {
-		return err
-	}
-	return either.StreamWithContext(ctx, streams)
 }

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -191,7 +192,7 @@ func (f *follower) read(ctx context.Context, c Container, stream *logStream) {
 		if ctx.Err() != nil || !f.stillRuns(ctx, c) {
 			return
 		}
-		if err != nil { // else a daemon has restarted
+		if err != nil && !errors.Is(err, errLogBroke) {
 			f.warn(servicePath(c.Service), "%v; trying again", err)
 		}
 		backoff.Sleep(ctx, delay/8)

@@ -5,8 +5,8 @@ import (
 	"io"
 )
 
-// logCopy copies one stream of a log that is not rotated. The API ends a log in the same way when it is complete and
-// when its peer has gone, so only another pass tells that nothing is missing.
+// logCopy copies one stream of a log that is not rotated. A followed log may end before its container does, as at
+// a restart of the daemon, so only another pass shows that nothing is missing.
 type logCopy struct {
 	stream string
 	to     io.Writer
@@ -22,22 +22,22 @@ func (l *logCopy) pass(open logOpener) (same bool, _ error) {
 		return false, err
 	}
 	defer log.Close()
-	if _, err := io.CopyN(io.Discard, log, l.copied); errors.Is(err, io.EOF) {
+	if _, err := io.CopyN(io.Discard, logReader{log}, l.copied); errors.Is(err, io.EOF) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
-	n, err := io.Copy(l.to, log)
+	n, err := io.Copy(l.to, logReader{log})
 	l.copied += n
-	return n == 0, err
+	return n == 0 && err == nil, err
 }
 
 // complete copies the rest, after the container has ended.
 func (l *logCopy) complete(open logOpener) error {
 	for range 3 {
-		if same, err := l.pass(open); same || err != nil {
+		if same, err := l.pass(open); same || err != nil && !errors.Is(err, errLogBroke) {
 			return err
 		}
 	}
-	return errors.New("its log has another length each time")
+	return errors.New("its log breaks off, or has another length each time")
 }

@@ -92,6 +92,20 @@ func (p *Project) openLog(ctx context.Context, c Container, o *v1.PodLogOptions)
 	return p.api.CoreV1().Pods(p.Namespace).GetLogs(c.Pod, o).Stream(ctx)
 }
 
+// errLogBroke is the error for a log that ended early, usually because a daemon has restarted.
+var errLogBroke = errors.New("it is incomplete, because the connection to its peer broke")
+
+// logReader wraps the errors of a log's stream in errLogBroke.
+type logReader struct{ from io.Reader }
+
+func (r logReader) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	if err != nil && err != io.EOF {
+		err = fmt.Errorf("%w: %w", errLogBroke, err)
+	}
+	return n, err
+}
+
 // readLog passes on the lines of a stream, and moves o.Since on so that another call goes on behind the last one.
 func (p *Project) readLog(ctx context.Context, c Container, o *LogOptions, of string) error {
 	options := &v1.PodLogOptions{Container: c.Container, Follow: o.Follow, Timestamps: true, TailLines: o.Tail}
@@ -107,8 +121,11 @@ func (p *Project) readLog(ctx context.Context, c Container, o *LogOptions, of st
 		return fmt.Errorf("read the log of %s: %w", c.Name, err)
 	}
 	defer stream.Close()
-	for lines := bufio.NewReader(stream); ; {
+	for lines := bufio.NewReader(logReader{stream}); ; {
 		line, err := lines.ReadString('\n')
+		if err != nil && !errors.Is(err, io.EOF) { // the next call reads the broken line whole
+			return fmt.Errorf("read the log of %s: %w", c.Name, err)
+		}
 		stamp, text, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 		if at, unreadable := time.Parse(time.RFC3339Nano, stamp); unreadable != nil && line != "" {
 			o.Line(c, time.Time{}, strings.TrimSuffix(line, "\n"))
@@ -117,10 +134,8 @@ func (p *Project) readLog(ctx context.Context, c Container, o *LogOptions, of st
 				o.Since, o.Tail = at.Add(time.Nanosecond), nil
 			}
 		}
-		if errors.Is(err, io.EOF) {
+		if err != nil {
 			return nil
-		} else if err != nil {
-			return fmt.Errorf("read the log of %s: %w", c.Name, err)
 		}
 	}
 }

@@ -242,7 +242,14 @@ func (p *Project) attend(ctx context.Context, w *workload, streams Streams) erro
 		options := &v1.PodLogOptions{Container: container, Follow: true, Stream: &l.stream}
 		return p.api.CoreV1().Pods(p.Namespace).GetLogs(w.Name, options).Stream(output)
 	}
-	if err := each(outputs, func(_ int, l *logCopy) error { _, err := l.pass(read); return err }); err != nil {
+	follow := func(_ int, l *logCopy) error {
+		_, err := l.pass(read)
+		if errors.Is(err, errLogBroke) && output.Err() == nil { // the rest is read when the container has ended
+			return nil
+		}
+		return err
+	}
+	if err := each(outputs, follow); err != nil {
 		return fmt.Errorf("follow %s: %w", w.key(), cmp.Or(context.Cause(output), err))
 	}
 	var code int

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
+	"github.com/rundigitalplatform/rookery/internal/wire/execwire"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -146,7 +147,7 @@ func TestNotesAreMergedAndToldOnce(t *testing.T) {
 func TestCommandsThatCannotStartHaveDockersCodes(t *testing.T) {
 	const api = "Internal error occurred: error executing command in container: any words about 0a1b: "
 	for cause, code := range map[string]int{"executable file `x` not found in $PATH": 127, "Permission denied": 126} {
-		got, _ := errors.AsType[*ExitError](execError(errors.New(api+cause), "run x"))
+		got, _ := errors.AsType[*ExitError](execError(execwire.Failure(api+cause), "run x"))
 		if got == nil || *got != (ExitError{code, "run x: " + cause}) {
 			t.Errorf("%s gives %+v", cause, got)
 		}

@@ -63,12 +63,15 @@ func (s *server) sendLog(w http.ResponseWriter, r *http.Request, find func() (Co
 	if c.ID == "" {
 		return
 	}
-	if err := s.runtime.Logs(r.Context(), c.ID, opts, stdout, stderr); err != nil && !errors.Is(err, errLimit) && r.Context().Err() == nil {
-		if !out.begun() {
-			s.fail(w, err)
-			return
-		}
+	switch err := s.runtime.Logs(r.Context(), c.ID, opts, stdout, stderr); {
+	case r.Context().Err() != nil:
+		panic(http.ErrAbortHandler) // the client has gone, or the daemon is stopping
+	case err == nil || errors.Is(err, errLimit):
+	case !out.begun():
+		s.fail(w, err)
+	default:
 		s.log.Warn("read logs", "container", c.ID, "err", err)
+		panic(http.ErrAbortHandler) // so that a part does not look like the whole
 	}
 }
 

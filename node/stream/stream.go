@@ -60,14 +60,13 @@ type server struct {
 	pods    Pods
 	runtime runtime.Runtime
 	log     *slog.Logger
-	mux     *http.ServeMux
 }
 
 // Handler serves /containerLogs/NS/POD/CONTAINER, /exec/…, /attach/… and
 // /portForward/NS/POD.
 func Handler(pods Pods, rt runtime.Runtime, log *slog.Logger) http.Handler {
 	mux := http.NewServeMux()
-	s := &server{pods, rt, log, mux}
+	s := &server{pods, rt, log}
 	mux.HandleFunc("GET /containerLogs/{namespace}/{pod}/{container}", s.logs)
 	for path, serve := range map[string]http.HandlerFunc{
 		"/exec/{namespace}/{pod}/{container}":   s.exec,
@@ -122,11 +121,19 @@ func (s *server) exec(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, &Error{http.StatusBadRequest, err.Error()})
 		return
 	}
-	if s.translate(w, r, opts) {
+	if wsstream.IsWebSocketRequestWithStreamCloseProtocol(r) {
+		s.serveV5(w, r, opts, func(ctx context.Context, streams runtime.Streams) (int, error) {
+			run.Streams = streams
+			code, err := s.runtime.Exec(ctx, c.ID, run)
+			if err != nil { // in the streaming library's words, which clients look for
+				return 0, fmt.Errorf("error executing command in container: %w", err)
+			}
+			return code, nil
+		})
 		return
 	}
 	how := commands{runtime: s.runtime, exec: run, hangsUp: wsstream.IsWebSocketRequest(r)}
-	remotecommand.ServeExec(w, r, how, "", "", c.ID, command, opts,
+	remotecommand.ServeExec(linger(w, r), r, how, "", "", c.ID, command, opts,
 		idleTimeout, remotecommand.DefaultStreamCreationTimeout, remotecommand.SupportedStreamingProtocols)
 }
 
@@ -145,10 +152,13 @@ func (s *server) attach(w http.ResponseWriter, r *http.Request) {
 	if c.TTY {
 		opts.Stderr = false
 	}
-	if s.translate(w, r, opts) {
+	if wsstream.IsWebSocketRequestWithStreamCloseProtocol(r) {
+		s.serveV5(w, r, opts, func(ctx context.Context, streams runtime.Streams) (int, error) {
+			return 0, s.runtime.Attach(ctx, c.ID, streams)
+		})
 		return
 	}
-	remotecommand.ServeAttach(w, r, commands{runtime: s.runtime}, "", "", c.ID, opts,
+	remotecommand.ServeAttach(linger(w, r), r, commands{runtime: s.runtime}, "", "", c.ID, opts,
 		idleTimeout, remotecommand.DefaultStreamCreationTimeout, remotecommand.SupportedStreamingProtocols)
 }
 
@@ -211,28 +221,33 @@ func streams(ctx context.Context, in io.Reader, out, errOut io.WriteCloser, tty 
 		s.Stderr = errOut
 	}
 	if tty && resize != nil {
-		sizes := make(chan runtime.Size)
-		go func() { // ends with the command: ctx is cancelled then
-			defer close(sizes)
-			for {
-				select {
-				case <-ctx.Done():
-					return
-				case size, ok := <-resize:
-					if !ok {
-						return
-					}
-					select {
-					case sizes <- runtime.Size{Width: size.Width, Height: size.Height}:
-					case <-ctx.Done():
-						return
-					}
-				}
-			}
-		}()
-		s.Resize = sizes
+		s.Resize = sizesOf(ctx, resize)
 	}
 	return s
+}
+
+// sizesOf passes terminal sizes on to the runtime until ctx ends.
+func sizesOf[S ~struct{ Width, Height uint16 }](ctx context.Context, from <-chan S) <-chan runtime.Size {
+	sizes := make(chan runtime.Size)
+	go func() {
+		defer close(sizes)
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case size, ok := <-from:
+				if !ok {
+					return
+				}
+				select {
+				case sizes <- runtime.Size(size):
+				case <-ctx.Done():
+					return
+				}
+			}
+		}
+	}()
+	return sizes
 }
 
 func (s *server) portForward(w http.ResponseWriter, r *http.Request) {

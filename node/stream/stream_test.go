@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/portforward"
 	"k8s.io/client-go/tools/remotecommand"
 	"k8s.io/client-go/transport/spdy"
+	spdystream "k8s.io/streaming/pkg/httpstream/spdy"
 
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/memory"
@@ -95,6 +96,36 @@ func TestExec(t *testing.T) {
 				t.Errorf("%q %q %v", out.String(), errOut.String(), err)
 			}
 		})
+	}
+}
+
+// hesitant takes a millisecond for each write, so that the command ends long before its output is read.
+type hesitant struct{ bytes int }
+
+func (h *hesitant) Write(p []byte) (int, error) {
+	<-time.After(time.Millisecond)
+	h.bytes += len(p)
+	return len(p), nil
+}
+
+func TestSPDYOutputOutlastsTheClientsPings(t *testing.T) {
+	u, err := url.Parse(startServer(t, "") + "/exec/default/a/c?command=upper&input=1&output=1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pinging, err := spdystream.NewRoundTripperWithConfig(spdystream.RoundTripperConfig{PingPeriod: time.Millisecond})
+	if err != nil {
+		t.Fatal(err)
+	}
+	executor, err := remotecommand.NewSPDYExecutorForTransports(pinging, spdy.NewUpgraderForStreaming(pinging), "POST", u)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const size = 8 << 20
+	var out hesitant
+	err = executor.StreamWithContext(t.Context(), remotecommand.StreamOptions{Stdin: bytes.NewReader(make([]byte, size)), Stdout: &out})
+	if out.bytes != size || err == nil || err.Error() != "command terminated with exit code 3" {
+		t.Errorf("%d of %d bytes, and %v", out.bytes, size, err)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/carried"
+	"github.com/rundigitalplatform/rookery/internal/wire/execwire"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -56,14 +57,14 @@ func (s *server) fileTool(ctx context.Context, c *instance, input func(io.Writer
 		if input == nil {
 			return
 		}
-		if err := input(running); err != nil && !errors.Is(err, errUnread) {
+		if err := input(running); err != nil && !errors.Is(err, execwire.ErrUnread) {
 			hangUp(fail(http.StatusBadRequest, "read the archive: %v", err))
-		} else if err == nil && running.closeInput() != nil {
+		} else if err == nil && running.CloseInput() != nil {
 			s.log.Debug("the file tool has ended before its input")
 		}
 	}()
 	var stderr said
-	code, err := running.wait(ctx, out, &stderr)
+	code, err := waitFor(ctx, running, out, &stderr)
 	switch <-written; {
 	case err != nil || code == 0:
 		return err

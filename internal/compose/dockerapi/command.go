@@ -1,9 +1,7 @@
 package dockerapi
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,21 +9,12 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/gorilla/websocket"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/remotecommand"
 
+	"github.com/rundigitalplatform/rookery/internal/wire/execwire"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
-
-// command is a process in a container, over pods/exec by the WebSocket protocol v5: each message begins with the
-// number of its stream. It writes to its standard input.
-type command struct {
-	conn    *websocket.Conn
-	sending sync.Mutex
-}
 
 // commandSpec is what a command is started with. words may carry a podoptions.Exec.
 type commandSpec struct {
@@ -39,7 +28,7 @@ func (c *instance) command(words []string) commandSpec {
 }
 
 // start starts a command, for which the caller has to wait.
-func (c Caller) start(ctx context.Context, spec commandSpec) (*command, error) {
+func (c Caller) start(ctx context.Context, spec commandSpec) (*execwire.Client, error) {
 	header, err := c.header()
 	if err != nil {
 		return nil, err
@@ -50,7 +39,7 @@ func (c Caller) start(ctx context.Context, spec commandSpec) (*command, error) {
 	}
 	dialer := websocket.Dialer{
 		NetDialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return c.Dial(ctx) },
-		Subprotocols:   []string{remotecommand.StreamProtocolV5Name}, ReadBufferSize: 32 << 10, WriteBufferSize: 33 << 10,
+		Subprotocols:   []string{execwire.Protocol}, ReadBufferSize: execwire.BufferSize, WriteBufferSize: execwire.BufferSize,
 	}
 	_, host, _ := strings.Cut(c.URL, "://") // Dial has seen to TLS
 	conn, answer, err := dialer.DialContext(ctx,
@@ -58,70 +47,14 @@ func (c Caller) start(ctx context.Context, spec commandSpec) (*command, error) {
 	if err != nil {
 		return nil, refusalOf(answer, err)
 	}
-	return &command{conn: conn}, nil
+	return execwire.NewClient(conn), nil
 }
 
-func (c *command) send(stream byte, data []byte) error {
-	c.sending.Lock()
-	defer c.sending.Unlock()
-	return c.conn.WriteMessage(websocket.BinaryMessage, append([]byte{stream}, data...))
-}
-
-func (c *command) Write(p []byte) (int, error) {
-	if err := c.send(remotecommand.StreamStdIn, p); err != nil {
-		return 0, fmt.Errorf("%w: %w", errUnread, err)
+// waitFor is [execwire.Client.Wait] with a [podoptions.NotStarted] for a command that has no exit code.
+func waitFor(ctx context.Context, running *execwire.Client, stdout, stderr io.Writer) (int, error) {
+	code, err := running.Wait(ctx, stdout, stderr)
+	if failure, is := errors.AsType[execwire.Failure](err); is {
+		return 0, podoptions.NotStarted(strings.ReplaceAll(string(failure), "Internal error occurred: ", ""))
 	}
-	return len(p), nil
-}
-
-// errUnread is about input for a command that has ended. Its result tells why.
-var errUnread = errors.New("the command reads no more")
-
-func (c *command) closeInput() error {
-	return c.send(remotecommand.StreamClose, []byte{remotecommand.StreamStdIn})
-}
-
-func (c *command) resize(height, width uint) error {
-	return c.send(remotecommand.StreamResize, fmt.Appendf(nil, `{"Width":%d,"Height":%d}`, uint16(width), uint16(height)))
-}
-
-// wait passes the output on, and returns the exit code. It hangs up when ctx ends, or when a write fails.
-func (c *command) wait(ctx context.Context, stdout, stderr io.Writer) (int, error) {
-	defer c.conn.Close()
-	defer context.AfterFunc(ctx, func() { c.conn.Close() })()
-	var status []byte
-	for {
-		_, message, err := c.conn.ReadMessage()
-		switch {
-		case err != nil && len(status) > 0: // output may follow the status
-			return exitCodeOf(status)
-		case err != nil:
-			return 0, cmp.Or(context.Cause(ctx), fmt.Errorf("the connection to the container's peer broke: %w", err))
-		case len(message) < 2:
-		case message[0] == remotecommand.StreamStdOut:
-			_, err = stdout.Write(message[1:])
-		case message[0] == remotecommand.StreamStdErr:
-			_, err = stderr.Write(message[1:])
-		case message[0] == remotecommand.StreamErr:
-			status = append(status, message[1:]...)
-		}
-		if err != nil {
-			return 0, err
-		}
-	}
-}
-
-func exitCodeOf(text []byte) (int, error) {
-	var status metav1.Status
-	if err := json.Unmarshal(text, &status); err != nil {
-		return 0, fmt.Errorf("read how the command has ended: %w", err)
-	} else if status.Status == metav1.StatusSuccess {
-		return 0, nil
-	}
-	for _, cause := range cmp.Or(status.Details, &metav1.StatusDetails{}).Causes {
-		if cause.Type == remotecommand.ExitCodeCauseType {
-			return strconv.Atoi(cause.Message)
-		}
-	}
-	return 0, podoptions.NotStarted(strings.ReplaceAll(status.Message, "Internal error occurred: ", ""))
+	return code, err
 }

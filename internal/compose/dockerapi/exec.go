@@ -16,6 +16,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 
 	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/execwire"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -135,11 +136,11 @@ func (s *server) startExec(w http.ResponseWriter, r *http.Request, e *execution)
 }
 
 // attach takes the client's connection over for the streams of a command. With raw, its output has no frames.
-func (s *server) attach(w http.ResponseWriter, r *http.Request, e *execution, running *command, raw bool) error {
+func (s *server) attach(w http.ResponseWriter, r *http.Request, e *execution, running *execwire.Client, raw bool) error {
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		e.end(engineFailed)
-		return errors.Join(err, running.conn.Close())
+		return errors.Join(err, running.Close())
 	}
 	defer conn.Close() // after the exit code is stored, for which the client then asks
 	ctx, hangUp := context.WithCancel(context.WithoutCancel(r.Context()))
@@ -160,9 +161,9 @@ func (s *server) attach(w http.ResponseWriter, r *http.Request, e *execution, ru
 		go func() { // ends with conn
 			_, err := io.Copy(running, io.MultiReader(io.LimitReader(buffered, int64(buffered.Reader.Buffered())), conn))
 			// As in Docker, a terminal's input ends only with its client.
-			if !errors.Is(err, errUnread) && (err != nil || e.spec.tty) {
+			if !errors.Is(err, execwire.ErrUnread) && (err != nil || e.spec.tty) {
 				hangUp()
-			} else if err == nil && running.closeInput() != nil {
+			} else if err == nil && running.CloseInput() != nil {
 				s.log.Debug("the command has ended before its input")
 			}
 		}()
@@ -184,8 +185,8 @@ func (s *server) attach(w http.ResponseWriter, r *http.Request, e *execution, ru
 }
 
 // finish waits for a command, and stores its exit code. A failure goes to stderr, and never has the code 0.
-func (s *server) finish(ctx context.Context, e *execution, running *command, stdout, stderr io.Writer) {
-	code, err := running.wait(ctx, stdout, stderr)
+func (s *server) finish(ctx context.Context, e *execution, running *execwire.Client, stdout, stderr io.Writer) {
+	code, err := waitFor(ctx, running, stdout, stderr)
 	if err != nil {
 		code = engineFailed
 		if reason, is := errors.AsType[podoptions.NotStarted](err); is {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/moby/moby/api/types/container"
+
+	"github.com/rundigitalplatform/rookery/internal/wire/execwire"
 )
 
 const (
@@ -25,8 +27,8 @@ type execution struct {
 
 	mu       sync.Mutex
 	started  bool
-	running  *command // nil before and after
-	size     *[2]uint // of its terminal: height and width
+	running  *execwire.Client // nil before and after
+	size     *[2]uint         // of its terminal: height and width
 	exitCode *int
 	idle     *time.Timer // forgets it
 }
@@ -86,7 +88,7 @@ func (e *execution) end(code int) {
 }
 
 // resize notes the command or a size, whichever is not nil, and sets the size of the terminal once it has both.
-func (e *execution) resize(running *command, size *[2]uint) error {
+func (e *execution) resize(running *execwire.Client, size *[2]uint) error {
 	e.mu.Lock()
 	if running != nil {
 		e.running = running
@@ -99,7 +101,7 @@ func (e *execution) resize(running *command, size *[2]uint) error {
 	if running == nil || size == nil || !e.spec.tty {
 		return nil
 	}
-	return running.resize(size[0], size[1])
+	return running.Resize(execwire.Size{Height: uint16(size[0]), Width: uint16(size[1])})
 }
 
 func (e *execution) inspect() container.ExecInspectResponse {
