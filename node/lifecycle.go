@@ -198,7 +198,7 @@ func (w *worker) runHooks(ctx context.Context, name, id string, hooks []podoptio
 	for _, h := range hooks {
 		exec, err := spec.Exec(pod, spec.Find(pod, name), h.Exec.Command(h.Command))
 		if err == nil {
-			exec.Streams = runtime.Streams{Stdout: &out, Stderr: &out}
+			exec.Streams, exec.ReferencePrefix = runtime.Streams{Stdout: &out, Stderr: &out}, podoptions.SecretPrefix
 			result.ExitCode, err = w.a.cfg.Runtime.Exec(ctx, id, exec)
 		}
 		if err != nil {

@@ -58,7 +58,7 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 	s.DeclaredFeatures = []string{ // sorted
 		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits",
 		BackupsFeature, DrainsFeature, podoptions.GuestsFeature, operation.Feature, podoptions.OrdersFeature, placement.OptionsFeature,
-		placement.PressureFeature, SourcesFeature, volume.SynchronousFeature,
+		placement.PressureFeature, podoptions.SecretsFeature, SourcesFeature, volume.SynchronousFeature,
 	}
 	unfit := r.cfg.unfit()
 	if unfit != "" && hasCondition(s, v1.NodeReady, v1.ConditionUnknown) {

@@ -154,7 +154,7 @@ const maxExecOutput = 10 << 10
 func (w *worker) exec(ctx context.Context, id string, command []string, timeout time.Duration) (int, []byte, error) {
 	var out limited
 	code, err := w.a.cfg.Runtime.Exec(ctx, id, runtime.ExecOptions{
-		Command: command, Timeout: timeout,
+		Command: command, Timeout: timeout, ReferencePrefix: podoptions.SecretPrefix,
 		Streams: runtime.Streams{Stdout: &out, Stderr: &out},
 	})
 	return code, out.bytes(), err

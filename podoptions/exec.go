@@ -14,6 +14,13 @@ import (
 // execPrefix begins the first word of a command that carries an [Exec]. pods/exec passes on nothing but the command.
 const execPrefix = "--rookery-exec="
 
+// SecretPrefix begins the names of a container's variables that hold secret parts of its commands. In a health check or
+// a hook, a word or a variable's value that is exactly $(NAME) stands for such a variable.
+const SecretPrefix = "ROOKERY_SECRET_"
+
+// SecretsFeature is among the declared features of a Node whose peer resolves those references.
+const SecretsFeature = "RookerySecretReferences"
+
 // Exec are the options of `docker exec` that pods/exec lacks. Only a container with [Process.Docker] takes them, and one
 // with runAsNonRoot never runs a command as root.
 type Exec struct {

@@ -394,6 +394,9 @@ type ExecOptions struct {
 	User    *ExecUser // nil: the container's
 	WorkDir string    // empty: the container's
 	Env     []string  // NAME=VALUE, on top of the container's
+	// ReferencePrefix, if not empty, makes a word of Command or a value of Env that is exactly $(NAME) stand for the
+	// container's variable NAME, provided that NAME has this prefix.
+	ReferencePrefix string
 	// Program, if not nil, opens a static executable that runs in place of Command[0]. The container gets the
 	// descriptor, so it must be sealed against writes. Exec closes it.
 	Program func() (*os.File, error)

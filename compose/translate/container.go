@@ -17,7 +17,8 @@ import (
 func (t *translation) fillContainer(s *service) {
 	t.setImage(s)
 	t.setCommand(s)
-	secretsOf(t.project).hideHealthcheck(s)
+	t.hideHealthcheck(s)
+	s.PostStart, s.PreStop = t.hideHooks(s, "post_start", s.PostStart), t.hideHooks(s, "pre_stop", s.PreStop)
 	t.setEnvironment(s)
 	t.setResources(s)
 	s.container.WorkingDir, s.container.TTY, s.container.Stdin = s.WorkingDir, s.Tty, s.StdinOpen

@@ -112,8 +112,6 @@ func (t *translation) hooks(s *service, key string, hooks []types.ServiceHook) (
 		for _, name := range slices.Sorted(maps.Keys(h.Environment)) {
 			if value := h.Environment[name]; value != nil {
 				hook.Env = append(hook.Env, name+"="+*value)
-			} else if value, set := t.project.Environment[name]; set {
-				hook.Env = append(hook.Env, name+"="+value)
 			}
 		}
 		if err := hook.Exec.Validate(); err != nil {

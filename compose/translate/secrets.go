@@ -49,7 +49,7 @@ func (s *service) hide(text string) string {
 	if s.hidden == nil {
 		s.hidden = types.MappingWithEquals{}
 	}
-	name := "ROOKERY_SECRET_" + strconv.Itoa(len(s.hidden)+1)
+	name := podoptions.SecretPrefix + strconv.Itoa(len(s.hidden)+1)
 	s.hidden[name] = &text
 	return name
 }
@@ -65,14 +65,56 @@ func (u secretUses) arguments(s *service, key string, words []string) []string {
 	return escaped
 }
 
-// hideHealthcheck has the shell take a test with a secret from the environment. One without a shell stays as it is,
-// because its image may have none.
-func (u secretUses) hideHealthcheck(s *service) {
-	h := s.HealthCheck
-	if h != nil && len(h.Test) == 2 && h.Test[0] == podoptions.TestShell && u.within(h.Test[1], s.key("healthcheck")) {
-		s.HealthCheck = new(*h)
-		s.HealthCheck.Test = []string{h.Test[0], `eval "$` + s.hide(h.Test[1]) + `"`}
+// hideHealthcheck moves the secrets of a health check into the container's environment.
+func (t *translation) hideHealthcheck(s *service) {
+	if s.HealthCheck == nil || len(s.HealthCheck.Test) < 2 {
+		return
 	}
+	s.HealthCheck = new(*s.HealthCheck)
+	switch test := s.HealthCheck.Test; {
+	case len(test) > 2 || test[0] != podoptions.TestShell:
+		s.HealthCheck.Test = append([]string{test[0]}, t.hideWords(s, "healthcheck", test[1:])...)
+	case secretsOf(t.project).within(test[1], s.key("healthcheck")):
+		s.HealthCheck.Test = []string{test[0], `eval "$` + s.hide(test[1]) + `"`}
+	}
+}
+
+// hideHooks returns the hooks of a key with their secrets moved into the container's environment. A variable without a
+// value gets the project's.
+func (t *translation) hideHooks(s *service, key string, hooks []types.ServiceHook) []types.ServiceHook {
+	hooks = slices.Clone(hooks)
+	for i := range hooks {
+		h := &hooks[i]
+		h.Command, h.Environment = t.hideWords(s, key, h.Command), maps.Clone(h.Environment).Resolve(t.project.Environment.Resolve)
+		for _, name := range slices.Sorted(maps.Keys(h.Environment)) {
+			value := h.Environment[name]
+			if value != nil && *value != "" && (looksSecret(name, *value) || secretsOf(t.project).within(*value, s.key(key))) {
+				h.Environment[name] = new(t.refer(s, key, *value))
+			}
+		}
+	}
+	return hooks
+}
+
+func (t *translation) hideWords(s *service, key string, words []string) []string {
+	words = slices.Clone(words)
+	for i, word := range words {
+		if secretsOf(t.project).within(word, s.key(key)) {
+			words[i] = t.refer(s, key, word)
+		}
+	}
+	return words
+}
+
+// refer hides a text, and returns the reference that stands for it in a health check or a hook.
+func (t *translation) refer(s *service, key, text string) string {
+	for _, peer := range t.site.Peers {
+		if node := t.site.Nodes[peer]; node != nil && !slices.Contains(node.Status.DeclaredFeatures, podoptions.SecretsFeature) {
+			t.refuse(s.key(key), "it has a secret, which the version of %s cannot hide from viewers: upgrade all peers first", peer)
+			break
+		}
+	}
+	return "$(" + s.hide(text) + ")"
 }
 
 // reportSecrets names the secret variables whose values the finished plan has outside of its Secrets.
@@ -80,11 +122,6 @@ func (t *translation) reportSecrets() {
 	uses := maps.Clone(secretsOf(t.project))
 	for name := range t.project.DisabledServices {
 		maps.DeleteFunc(uses, func(key string, _ types.Mapping) bool { return strings.HasPrefix(key, "services."+name+".") })
-	}
-	for _, s := range t.services() {
-		if test := s.options.Healthcheck.Test; len(test) == 2 && test[0] == podoptions.TestShell {
-			delete(uses, s.key("healthcheck"))
-		}
 	}
 	var public []byte
 	for _, object := range t.plan.Objects {
@@ -94,18 +131,13 @@ func (t *translation) reportSecrets() {
 	}
 	isPublic := func(piece string) bool { return bytes.Contains(public, bytes.Trim(unescapedJSON(piece), `"`)) }
 	for key, variables := range uses {
-		advice := "take it out of this key, unless they may know it"
 		switch key[strings.LastIndex(key, ".")+1:] {
-		case "command", "entrypoint", "environment", "pre_start", "content", "build", "env_file":
+		case "command", "entrypoint", "environment", "healthcheck", "pre_start", "post_start", "pre_stop", "content", "build", "env_file":
 			continue
-		case "healthcheck":
-			advice = "write the test as one string, or with CMD-SHELL"
-		case "post_start", "pre_stop":
-			advice = "put it into the service's environment, and have a shell read it as $$NAME"
 		}
 		for name, value := range variables {
 			if isPublic(slices.MaxFunc(piecesOf(value), func(a, b string) int { return len(a) - len(b) })) {
-				t.warn(key, "viewers of the namespace can read the value of %s here: %s", name, advice)
+				t.warn(key, "viewers of the namespace can read the value of %s here: take it out of this key, unless they may know it", name)
 			}
 		}
 	}

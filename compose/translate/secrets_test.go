@@ -10,6 +10,8 @@ import (
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/runtime"
 )
 
 func TestSecretVariablesStayInSecrets(t *testing.T) {
@@ -44,10 +46,39 @@ configs: {ini: {content: "login ${API_TOKEN}"}}`,
 	}
 }
 
+func TestChecksAndHooksReferToTheirSecrets(t *testing.T) {
+	const file = `services: {db: {image: a, healthcheck: {test: [CMD, ping, "-p${DB_PASSWORD}"]},
+  post_start: [{command: [login, $DB_PASSWORD], environment: [API_TOKEN, MODE=fast]}],
+  pre_stop: [{command: [flush], environment: {OPTIONS: -p$DB_PASSWORD}}]}}`
+	const env = "DB_PASSWORD=hunter2\nAPI_TOKEN=hunter3"
+	o := translated(t, file, ".env", env)
+	o.wantQuiet()
+	for _, object := range o.Objects {
+		if _, secret := object.(*v1.Secret); !secret && strings.Contains(string(unescapedJSON(object)), "hunter") {
+			t.Errorf("viewers read %s", unescapedJSON(object))
+		}
+	}
+	var variables []string
+	for _, e := range o.container("db").Env {
+		variables = append(variables, e.Name+"="+string(objectOf[*v1.Secret](o, e.ValueFrom.SecretKeyRef.Name).Data[e.ValueFrom.SecretKeyRef.Key]))
+	}
+	options, got := o.options("db").Containers["db"], ""
+	for _, h := range slices.Concat([]podoptions.Hook{{Command: options.Healthcheck.Test}}, options.PostStart, options.PreStop) {
+		run := runtime.ExecOptions{Command: h.Command, Env: h.Env, ReferencePrefix: podoptions.SecretPrefix}.Resolved(variables)
+		got += fmt.Sprint(run.Command, run.Env)
+	}
+	if want := "[CMD ping -phunter2] [][login hunter2] [API_TOKEN=hunter3 MODE=fast][flush] [OPTIONS=-phunter2]"; got != want {
+		t.Errorf("it runs %s, want %s", got, want)
+	}
+
+	site := threePeers()
+	site.Nodes = map[string]*v1.Node{site.Peers[0]: {}}
+	translatedAt(t, site, file, ".env", env).wantFinding(compose.Refusal, "services.db.healthcheck", "upgrade all peers")
+}
+
 func TestSecretVariablesThatViewersReadAreNamed(t *testing.T) {
 	for key, value := range map[string]string{
 		"labels": "{a: $DB_PASSWORD}", "deploy": "{labels: {a b: $DB_PASSWORD}}", "working_dir": "/$DB_PASSWORD",
-		"healthcheck": "{test: [CMD, ping, $DB_PASSWORD]}", "post_start": "[{command: login $DB_PASSWORD}]",
 	} {
 		o := translated(t, serviceWith(key+": "+value), ".env", `DB_PASSWORD='hunter\2 b'`)
 		o.wantFinding(compose.Warning, "services.web."+key, "DB_PASSWORD")

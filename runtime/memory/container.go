@@ -269,7 +269,11 @@ func (r *Runtime) Exec(ctx context.Context, id string, opts runtime.ExecOptions)
 	both, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(run.ctx, cancel)()
-	code, err := r.m.cfg.Exec(both, c.spec, opts)
+	var env []string
+	for _, variable := range c.spec.Env {
+		env = append(env, variable.Name+"="+variable.Value)
+	}
+	code, err := r.m.cfg.Exec(both, c.spec, opts.Resolved(env))
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}

@@ -91,7 +91,7 @@ func (r *Runtime) exec(ctx context.Context, id string, opts runtime.ExecOptions)
 // processOf is a further process of a container: its first one's user, rights and environment
 // with another command.
 func processOf(first *spec.Process, opts runtime.ExecOptions) *spec.Process {
-	p := *first
+	p, opts := *first, opts.Resolved(first.Env)
 	p.Args, p.Terminal, p.ConsoleSize = opts.Command, opts.TTY, nil
 	if opts.Program != nil { // see [ociRuntime.start]
 		p.Args = append([]string{"/proc/self/fd/3"}, p.Args[1:]...)

@@ -46,12 +46,17 @@ func (f *fixture) wantCreateErr(s runtime.Sandbox, spec runtime.ContainerSpec, w
 // testExecOptions: a command's own variables, and that it does not become root where it must not.
 func testExecOptions(t *testing.T, f *fixture) {
 	spec := f.spec("a")
-	spec.User, spec.GroupNames, spec.Env = "5:6", []string{"7"}, []runtime.EnvVar{{Name: "A", Value: "old"}}
+	spec.User, spec.GroupNames, spec.Env = "5:6", []string{"7"}, []runtime.EnvVar{{Name: "A", Value: "old"}, {Name: "X_1", Value: "x =y"}}
 	id := f.start(f.sandbox("pod"), spec)
 	f.user(id, runtime.User{UID: 5, GID: 6, Groups: []int64{7}})
 	opts := runtime.ExecOptions{Env: []string{"A=b=c"}, User: &runtime.ExecUser{Name: "8", NonRoot: true}}
 	if have := f.guestSays(id, opts, "env", "A"); have != "b=c\n" {
 		t.Errorf("A is %q", have)
+	}
+	refers := runtime.ExecOptions{Env: []string{"B=$(X_1)"}, ReferencePrefix: "X_"}
+	have := f.guestSays(id, refers, "env", "B") + f.guestSays(id, refers, "echo", "$(X_1)", "$(A)", "-$(X_1)")
+	if have != "x =y\nx =y $(A) -$(X_1)\n" {
+		t.Errorf("with references, the commands print %q", have)
 	}
 	for _, name := range []string{"0", "00:5", "root"} {
 		opts := runtime.ExecOptions{Command: []string{f.Program, "echo"}, User: &runtime.ExecUser{Name: name, NonRoot: true}}
