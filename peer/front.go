@@ -76,7 +76,7 @@ func (p *Peer) serve(ctx context.Context) error {
 		API: p.api.Handler(), Console: p.lanCA.Offer(console.Handler()), Agent: p.agent.Handler(),
 		Copies: p.volumes.Copier.Handler(), Images: p.images.Handler(p.agent.OfferImage),
 		Keys: p.secretsKeys, Authorities: p.authorities, Lease: p.leases, Sources: p.sources,
-		Admin: rehearsalRoutes(p).Guard(consoleRoutes(p, own, off)),
+		Admin: front.CurrentLists(p.store.Sync, rehearsalRoutes(p).Guard(consoleRoutes(p, own, off))),
 	}
 	return p.server.Serve(ctx, p.port.API(), to.Handler())
 }

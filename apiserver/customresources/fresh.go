@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apiserver/pkg/warning"
 
+	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -42,7 +43,7 @@ func (a *API) catchUp(ctx context.Context) error {
 	err := a.cfg.Store.Sync(limited)
 	var missing *raftstore.NoQuorumError
 	if errors.As(err, &missing) {
-		warning.AddWarning(ctx, "rookery", "answered from this peer's last known state: "+missing.Error())
+		warning.AddWarning(ctx, outdated.Agent, outdated.Text(missing))
 		return nil
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/apiserver/pkg/warning"
 
+	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -93,7 +94,7 @@ func (s *Storage) catchUp(ctx context.Context) error {
 	err := s.store.Sync(ctx)
 	var noQuorum *raftstore.NoQuorumError
 	if errors.As(err, &noQuorum) {
-		warning.AddWarning(ctx, "rookery", "answered from this peer's last known state: "+noQuorum.Error())
+		warning.AddWarning(ctx, outdated.Agent, outdated.Text(noQuorum))
 		return nil
 	}
 	return readError(err)

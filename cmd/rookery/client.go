@@ -102,6 +102,7 @@ func clientConfig() (*rest.Config, error) {
 	if target.overrides.ClusterInfo.Server == "" {
 		target.peers.Redirect(cfg, kubeconfig, os.Stderr)
 	}
+	cfg.Wrap(target.outdated.Wrap)
 	cfg.WarningHandler = rest.NewWarningWriter(os.Stderr, rest.WarningWriterOptions{Deduplicate: true})
 	return cfg, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
 )
 
 // target is the cluster that this command line names. It is a package variable because it overrides KUBECONFIG, which
@@ -23,6 +24,7 @@ type clusterFlags struct {
 	overrides  clientcmd.ConfigOverrides
 	flags      pflag.FlagSet
 	peers      failover.Finder
+	outdated   outdated.Detector
 }
 
 func newClusterFlags() *clusterFlags {

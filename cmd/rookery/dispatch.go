@@ -65,7 +65,19 @@ func dispatch(ctx context.Context, root *cobra.Command, args []string) error {
 	if err != nil && c.Flag("check") != nil && slices.Contains(args, "--check") {
 		return unknownUnlessChecked(err)
 	}
+	if err == nil && listsState(c) {
+		return target.outdated.Err()
+	}
 	return err
+}
+
+// listsState reports whether a command lists replicated state, which a peer without a quorum may have missed changes of.
+func listsState(c *cobra.Command) bool {
+	path := strings.TrimSuffix(strings.TrimPrefix(c.CommandPath(), "rookery "), " list")
+	return slices.Contains([]string{
+		"volumes", "volumes kept", "volumes points", "pools", "operations", "backup schedule", "token", "users", "sessions",
+		"settings", "bundle keys",
+	}, path)
 }
 
 // ourVerbs are the words that are not kubectl's. Its `version` is reached by `rookery kubectl version`.

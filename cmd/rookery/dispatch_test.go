@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
 )
 
 // typed runs a command line, and returns what it printed, followed by its error.
@@ -41,6 +43,9 @@ func pretendPeer(t *testing.T, path string) {
 				r.Header.Get("Authorization"))
 		case "tokens", "vxlan":
 			fmt.Fprint(w, "null")
+		case "pools":
+			outdated.Mark(w.Header(), errors.New("no quorum"))
+			fmt.Fprint(w, "[]")
 		case "crashes":
 			if q.Get("namespace") == "shop" && q.Get("name") == "web" {
 				fmt.Fprint(w, `{"items": [{"log": "last words"}]}`)
@@ -109,6 +114,7 @@ func TestCommandLines(t *testing.T) {
 		{"peers --kubeconfig " + dir + "/none", "", "no such file"},
 		{"peers remove h1 --as bob", "", "error: --as applies to the Kubernetes API only"},
 		{"--disable-compression token ls -o json", "", "[]\n"},
+		{"pools ls -o json", "", "[]\nerror: this may be outdated, because it was answered from this peer's last known state: no quorum"},
 		{"crashes shop/web", "", "last words"},
 		{"-n shop crashes web", "", "last words"},
 		{"crashes -n other shop/web", "", "error: no crash"},

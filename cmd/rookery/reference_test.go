@@ -29,7 +29,7 @@ The page is generated with ´UPDATE=1 go test -run TestCommandReference ./cmd/ro
 | Mistakes | An unknown verb, an unknown flag or a stray argument is an error with exit code 1. The message names the nearest known word. |
 | Empty values | An empty argument or value, as an unset shell variable gives, is an error. So are two different values for a flag that takes one. Settings and cluster flags may be empty, and their last value wins. |
 | Output | Verbs that report take ´-o json´ and ´-o yaml´; ´-o wide´ is the table. Where ´--json´ exists, it prints the same JSON on one line. |
-| Lists | ´list´ and ´ls´ work wherever a verb lists. |
+| Lists | ´list´ and ´ls´ work wherever a verb lists. A peer without a quorum lists its last known state; the command then says so, and exits with 3. |
 | Namespaces | An object is ´NAMESPACE/NAME´, or ´NAME´ with ´-n NAMESPACE´. Lists show all namespaces (´-A´) unless ´-n´ is given. |
 | Kinds | ´svc/NAME´, ´pvc/NAME´ and ´node/NAME´ work as for kubectl. Without ´-n´, a namespace that is called like the kind wins. |
 | Dry runs | ´--dry-run=client´ and ´--dry-run=server´ both mean ´--dry-run´. |

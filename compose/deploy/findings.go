@@ -9,6 +9,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
 )
 
 func (p *Project) progress(kind, name, status string) { p.client.Report.Progress(kind, name, status) }
@@ -30,15 +31,12 @@ func (p *Project) warn(path, format string, args ...any) {
 // subjectKey is the key of a context's value that names the object of a request, for the API's warnings.
 type subjectKey struct{}
 
-// staleAgent is the agent of the warning that every read from a peer without quorum has, and of no other warning.
-const staleAgent = "rookery"
-
 // apiWarnings reports the warnings in the API's answers.
 type apiWarnings struct{ project *Project }
 
 // HandleWarningHeaderWithContext implements [rest.WarningHandlerWithContext].
 func (w apiWarnings) HandleWarningHeaderWithContext(ctx context.Context, _ int, agent, text string) {
-	if agent == staleAgent {
+	if agent == outdated.Agent {
 		if !w.project.stale.Swap(true) {
 			w.project.warn("", "%s", text)
 		}

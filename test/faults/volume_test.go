@@ -49,7 +49,10 @@ spec:
 func copied(t *testing.T, host string, since time.Time) {
 	t.Helper()
 	eventually(t, time.Minute, func() error {
-		out := shared.Sh(t, host, "rookery volumes --json")
+		out, err := shared.Run(t.Context(), host, "rookery", "volumes", "--json")
+		if err != nil {
+			return err
+		}
 		var all []struct{ Copies []struct{ At time.Time } }
 		if err := json.Unmarshal([]byte(out), &all); err != nil {
 			return err

@@ -37,7 +37,7 @@ func listCommand(s *session) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return output.Print(c.OutOrStdout(), all, func() error { return table(c, all) })
+		return cmp.Or(output.Print(c.OutOrStdout(), all, func() error { return table(c, all) }), s.outdated.Err())
 	}
 	return c
 }
@@ -100,7 +100,7 @@ func showCommand(s *session) *cobra.Command {
 	}
 	output := cli.OutputFlag(c)
 	return s.onSource(c, func(c *cobra.Command, source *delivery.Source) error {
-		return output.Print(c.OutOrStdout(), source, func() error {
+		err := output.Print(c.OutOrStdout(), source, func() error {
 			d := details{tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)}
 			d.spec(source)
 			secret, _ := s.Secret(c.Context(), source) // this user may not read it; if it is missing, the state says so
@@ -108,6 +108,7 @@ func showCommand(s *session) *cobra.Command {
 			d.status(source)
 			return d.Flush()
 		})
+		return cmp.Or(err, s.outdated.Err())
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/client"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
+	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
 )
 
 // Command is the verb. peer is the name of the peer on this machine, and noCluster says why no kubeconfig was found.
@@ -54,6 +55,7 @@ type session struct {
 	kubeconfig string
 	overrides  clientcmd.ConfigOverrides
 	namespace  string
+	outdated   outdated.Detector
 
 	*client.Client // is set by connect
 }
@@ -83,6 +85,7 @@ func (s *session) connect() error {
 	if s.overrides.ClusterInfo.Server == "" {
 		new(failover.Finder).Redirect(config, s.config(), os.Stderr)
 	}
+	config.Wrap(s.outdated.Wrap)
 	s.Client, err = client.New(config)
 	return err
 }
