@@ -21,7 +21,7 @@ const second = "3140b4f"
 const third = "e1ab838"
 
 // last is the commit of the last release. Its program's version contains it. The Makefile reads this line.
-const last = "4b3b5de"
+const last = "c6ee7a96"
 
 // isEarlier tells whether a peer's version is that of one of these releases.
 func isEarlier(version string) bool {
