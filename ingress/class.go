@@ -46,7 +46,7 @@ func Problems(namespace string, given map[string]string) (all []string) {
 
 // refusal says what becomes of an Ingress that is protected by what cannot be honoured.
 func refusal(err error) error {
-	return fmt.Errorf("%w; all requests are refused until it is removed", err)
+	return fmt.Errorf("%w; all requests are refused until it is corrected or removed", err)
 }
 
 // classOf is the name of an Ingress's class, by its field or else the annotation from before there was one; "": the default one.

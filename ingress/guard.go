@@ -27,7 +27,7 @@ func (g *guard) answer(w http.ResponseWriter, r *http.Request, client string, kn
 	asks := g.login != (login{})
 	switch {
 	case g.refused:
-		http.Error(w, "this Ingress has an access restriction that is not supported here; see its events",
+		http.Error(w, "this Ingress has an access restriction that is invalid or not supported here; see its events",
 			http.StatusServiceUnavailable)
 	case !g.admits(client, g.either && (asks || g.auth != nil)):
 		http.Error(w, "access from this address is not allowed", http.StatusForbidden)

@@ -70,6 +70,8 @@ func TestGuard(t *testing.T) {
 		{nginx + "whitelist-source-range: 192.0.2.0/24", "192.0.2.1", "", 200},
 		{nginx + "whitelist-source-range: 192.0.2.0/24", "198.51.100.1", "", 403},
 		{nginx + "whitelist-source-range: 192.0.2.0/24", "unix", "", 403},
+		{nginx + `whitelist-source-range: ""`, "192.0.2.1", "", 503},
+		{nginx + `auth-url: ""`, "192.0.2.1", "", 503},
 		{nginx + "denylist-source-range: 192.0.2.1", "192.0.2.1", "", 403},
 		{nginx + "denylist-source-range: 192.0.2.1", "192.0.2.2", "", 200},
 		{asks + "file", "192.0.2.1", "", 401},

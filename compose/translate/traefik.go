@@ -127,6 +127,18 @@ func commaList(text string) (all []string) {
 	return all
 }
 
+// restrictingList splits a label whose entries may restrict access. An empty entry, as an unset variable leaves it, is
+// refused.
+func (t *traefik) restrictingList(key string, values map[string]string, option string) []string {
+	text, given := values[option]
+	entries := commaList(text)
+	if given && len(entries) <= strings.Count(text, ",") {
+		t.refuse(key+"."+option, "%q has an empty entry, which may leave the service open to every client: set the "+
+			"variable that it uses, or remove the entry", text)
+	}
+	return entries
+}
+
 // named finds the section that a label of the service names, its own first; nil: the project has none.
 func named(all []*section, name string, s *service) (found *section) {
 	name, provider, _ := strings.Cut(strings.ToLower(name), "@")
@@ -154,7 +166,8 @@ func (t *traefik) router(given *section) *router {
 	matches, err := parseRule(rule)
 	r.matches, r.priority = matches, len(rule)
 	t.routerOptions(r, given.values)
-	points, middlewares := commaList(given.values["entrypoints"]), commaList(given.values["middlewares"])
+	points := t.restrictingList(r.key, given.values, "entrypoints")
+	middlewares := t.restrictingList(r.key, given.values, "middlewares")
 	onlyHTTP := !r.secure && len(points) > 0 && !slices.ContainsFunc(points, secureEntryPoint)
 	undefined := func(name string) bool { return named(t.middlewares, name, r.service) == nil }
 	if onlyHTTP && slices.ContainsFunc(middlewares, undefined) && t.hasSecureRouter(matches) {

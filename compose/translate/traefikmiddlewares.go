@@ -62,7 +62,8 @@ func (t *traefik) applyMiddlewares(r *router, names []string, within []*section)
 func (m middleware) apply(kind string, within []*section) {
 	switch kind {
 	case "chain":
-		m.applyMiddlewares(m.r, commaList(m.take("middlewares")), within)
+		m.applyMiddlewares(m.r, m.restrictingList(m.key, m.options, "middlewares"), within)
+		m.take("middlewares")
 	case "basicauth":
 		m.basicAuth()
 	case "ipallowlist", "ipwhitelist":

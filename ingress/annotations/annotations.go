@@ -111,8 +111,8 @@ var errNotMine = errors.New("not read here")
 
 // take reads an annotation. An error is a [noEffect], or keeps everybody out.
 func (r *reader) take(domain, name, value string) error {
-	if len(list(value)) == 0 && protects.MatchString(name) {
-		return unserved("it is empty, so it blocks no client")
+	if len(list(value)) == 0 && needsValue(name) {
+		return errors.New("it is empty, which would admit every client: give it a value")
 	}
 	if domain != ownDomain {
 		for _, part := range []func(domain, name, value string) error{r.access, r.auth, r.route, r.backend, r.limits, r.affinity, r.snippet} {

@@ -39,18 +39,27 @@ func foreign(key string) (domain, name string, ok bool) {
 var (
 	// guards are the names by which ingress-nginx keeps clients out.
 	guards = regexp.MustCompile(`^(auth-(url|type|secret|tls-secret)|(white|allow|deny)list-source-range)$`)
-	// protects are the names that open an Ingress to all if their value is empty, as an unset variable leaves it.
-	protects = regexp.MustCompile(`^(auth-(url|type|tls-secret)|(white|allow)list-source-range|allow-list|whitelist|` +
-		`inbound-cidrs|router\.middlewares|plugins)$`)
+	// restrictions are the names that select who may reach an Ingress, or what checks that.
+	restrictions = regexp.MustCompile(`auth|jwt|oidc|saml|(allow|white)-?list|inbound-cidrs|middlewares|plugin|` +
+		`polic(y|ies)|acl$|tls\.options|entry-?points|skipper-filter`)
+	// authOptions only tune an authentication, which is enforced without them too.
+	authOptions = regexp.MustCompile(`auth-(realm|secret-type|method|signin.*|response-headers|request-redirect|snippet|` +
+		`proxy-set-headers|tls-(error-page|verify-depth|pass-cert.*))$`)
 	// nearMiss is what a mistyped domain of a controller, or of ours, still has. Dashboards have annotations named auth-url too.
 	nearMiss = regexp.MustCompile(`^$|ngin|ingres|rookery`)
 )
+
+// needsValue reports whether an empty value, as an unset Helm value leaves it, would lift a restriction.
+func needsValue(name string) bool {
+	optional := authOptions.MatchString(name) || harmless.MatchString(name) || lenient.MatchString(name)
+	return restrictions.MatchString(name) && !optional
+}
 
 // mistyped looks at a key that is for no controller. If it was meant for one, the Ingress must not be open in silence.
 func (r *reader) mistyped(key, value string) {
 	domain, name := path.Split(strings.ToLower(key))
 	switch {
-	case off(value) || !nearMiss.MatchString(domain):
+	case value != "" && off(value) || !nearMiss.MatchString(domain):
 	case guards.MatchString(name):
 		r.refusals = append(r.refusals, fmt.Errorf("annotation %s: no controller has that domain; write %s/%s", key, nginx, name))
 	case domain == "rookery.io/" && name == "acme":

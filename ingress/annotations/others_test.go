@@ -99,16 +99,27 @@ func TestFates(t *testing.T) {
 	}
 }
 
-func TestEmptyGuardIsToldOf(t *testing.T) {
-	for _, name := range []string{"auth-url", "auth-type", "auth-tls-secret", "whitelist-source-range", "allow-list"} {
+func TestEmptyRestrictionIsRefused(t *testing.T) {
+	const traefik = "traefik.ingress.kubernetes.io/"
+	for _, key := range []string{
+		nginx + "/auth-url", nginx + "/auth-type", nginx + "/auth-secret", nginx + "/auth-tls-secret",
+		nginx + "/whitelist-source-range", "haproxy.org/allow-list", "alb.ingress.kubernetes.io/inbound-cidrs",
+		traefik + "router.middlewares", traefik + "router.tls.options", traefik + "router.entrypoints",
+		"konghq.com/plugins", "nginx.com/jwt-key", "nginx.org/basic-auth-secret", "haproxy-ingress.github.io/oauth",
+		"nginx.ingress.k8s.io/auth-url",
+	} {
 		for _, value := range []string{"", " ", ","} {
-			given := map[string]string{nginx + "/" + name: value}
-			if _, refusals := Read("shop", given); len(refusals) > 0 {
-				t.Errorf("%s=%q: %v", name, value, refusals)
+			if _, refusals := Read("shop", map[string]string{key: value}); !strings.Contains(fmt.Sprint(refusals), key) {
+				t.Errorf("%s=%q: refusals are %v", key, value, refusals)
 			}
-			if said := fmt.Sprint(Unserved("shop", given)); !strings.Contains(said, "blocks no client") {
-				t.Errorf("%s=%q: told %s", name, value, said)
-			}
+		}
+	}
+	for _, name := range []string{
+		"auth-signin", "auth-realm", "auth-response-headers", "auth-cache-key", "denylist-source-range",
+		"limit-whitelist", "configuration-snippet", "ssl-redirect",
+	} {
+		if _, refusals := Read("shop", map[string]string{nginx + "/" + name: ""}); len(refusals) > 0 {
+			t.Errorf("an empty %s lifts no restriction, but is refused: %v", name, refusals)
 		}
 	}
 }
