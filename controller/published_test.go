@@ -28,7 +28,9 @@ func TestPublishedPortsListTheLivingPeers(t *testing.T) {
 			Type: corev1.ServiceTypeLoadBalancer, LoadBalancerClass: new(published.Class), Ports: []corev1.ServicePort{{Port: 80}},
 			IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol, corev1.IPv6Protocol},
 		}}
-		s.Annotations = map[string]string{published.AddressAnnotation: address}
+		if address != "" {
+			s.Annotations = map[string]string{published.AddressAnnotation: address}
+		}
 		var got []string
 		for _, at := range publishedAt(s, peers) {
 			got = append(got, at.IP+at.Hostname)

@@ -141,6 +141,12 @@ func publishedPorts(t *testing.T, l *lab, ip string, a, b *pod) {
 		l.put(services, all)
 		answers(outside, "tcp", h1.at(ip), 80, "error:", briefly)
 		answers(h2, "tcp", h1.at(ip), 80, "a")
+
+		const annotation = corev1.AnnotationLoadBalancerSourceRangesKey
+		l.put(l.publishing(map[string]string{annotation: ""}, a))
+		answers(h2, "tcp", h1.at(ip), 80, "error:", briefly)
+		l.put(l.publishing(map[string]string{annotation: outside.at(ip) + byFamily(ip)("/32", "/128")}, a))
+		answers(outside, "tcp", h1.at(ip), 80, "a")
 	})
 }
 

@@ -43,7 +43,7 @@ func Of(svc *corev1.Service) ([]Port, error) {
 	if !Is(svc) {
 		return nil, nil
 	}
-	addr, err := parseAddress(svc.Annotations[AddressAnnotation])
+	addr, err := parseAddress(svc.Annotations)
 	if err != nil {
 		return nil, fmt.Errorf("annotation %s: %w", AddressAnnotation, err)
 	}
@@ -67,8 +67,10 @@ func Possible(addr netip.Addr) bool {
 	return addr.Zone() == "" && !addr.IsMulticast() && (addr.Is4() || !addr.IsLinkLocalUnicast())
 }
 
-func parseAddress(text string) (netip.Addr, error) {
-	if text == "" {
+// parseAddress returns zero without the annotation. An empty one is an error: it was meant to restrict the ports.
+func parseAddress(annotations map[string]string) (netip.Addr, error) {
+	text, given := annotations[AddressAnnotation]
+	if !given {
 		return netip.Addr{}, nil
 	}
 	addr, err := netip.ParseAddr(text)

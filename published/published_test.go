@@ -12,16 +12,17 @@ import (
 
 func TestOf(t *testing.T) {
 	for _, c := range []struct{ address, ranges, want string }{
-		{"", "", "[80/tcp 5000/udp 6000/udp]"},
+		{"none", "", "[80/tcp 5000/udp 6000/udp]"},
 		{"::1", "5000-5999/udp, 6000-65535/UDP", "[[::1]:80/tcp [::1]:5000-5999/udp [::1]:6000-65535/udp]"},
 		{"::ffff:127.0.0.1", "", "[127.0.0.1:80/tcp"},
 		{"localhost", "", "is not an address"},
+		{"", "", "is not an address"},
 		{"fe80::1", "", "is not an address"},
-		{"", "5000-6000/udp", "has 6000/udp, which the Service has already"},
-		{"", "5000-5100", "add 5000/tcp to spec.ports"},
-		{"", "80-90/tcp", "remove the targetPort"},
-		{"", "5000-70000/udp", "is not a range"},
-		{"", "5000/udp", "is not a range"},
+		{"none", "5000-6000/udp", "has 6000/udp, which the Service has already"},
+		{"none", "5000-5100", "add 5000/tcp to spec.ports"},
+		{"none", "80-90/tcp", "remove the targetPort"},
+		{"none", "5000-70000/udp", "is not a range"},
+		{"none", "5000/udp", "is not a range"},
 	} {
 		svc := &corev1.Service{Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, LoadBalancerClass: new(Class), Ports: []corev1.ServicePort{
@@ -30,6 +31,9 @@ func TestOf(t *testing.T) {
 			},
 		}}
 		svc.Annotations = map[string]string{AddressAnnotation: c.address, RangesAnnotation: c.ranges}
+		if c.address == "none" {
+			delete(svc.Annotations, AddressAnnotation)
+		}
 		ports, err := Of(svc)
 		if got := fmt.Sprint(ports, err); !strings.Contains(got, c.want) || err != nil && ports != nil {
 			t.Errorf("%+v: got %s", c, got)

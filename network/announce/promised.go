@@ -59,7 +59,7 @@ func (a *Announcer) serversAt(addr netip.Addr, services []*corev1.Service) (all 
 // servers leaves out the Services that admit only some clients, and those without a ready pod, which is a problem already.
 func (a *Announcer) servers(services []*corev1.Service) (all []sitewire.Server) {
 	for _, svc := range services {
-		if len(svc.Spec.LoadBalancerSourceRanges) > 0 {
+		if len(published.SourceRanges(svc)) > 0 {
 			continue
 		}
 		peer := a.servingPeer(svc)

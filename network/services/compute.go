@@ -23,6 +23,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/balance"
 	"github.com/rundigitalplatform/rookery/network/nft"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // Self is what the rules of one IP family need to know of the peer they are for. The
@@ -251,7 +252,7 @@ func (p *svcPort) frontends(internal, external target) {
 		p.front(serviceIPs, a, external)
 	}
 	balancer := external
-	if ranges := p.sources(); len(p.svc.Spec.LoadBalancerSourceRanges) > 0 && len(p.balancerAddrs()) > 0 {
+	if ranges := p.sources(); len(published.SourceRanges(p.svc)) > 0 && len(p.balancerAddrs()) > 0 {
 		balancer.chain = "sources-" + p.name
 		var rules []string
 		if len(ranges) > 0 {
@@ -294,7 +295,7 @@ func (p *svcPort) chain(set string, t target) string {
 // that lie within another.
 func (p *svcPort) sources() (out []string) {
 	var all []netip.Prefix
-	for _, text := range p.svc.Spec.LoadBalancerSourceRanges {
+	for _, text := range published.SourceRanges(p.svc) {
 		if r, err := netip.ParsePrefix(strings.TrimSpace(text)); err == nil && p.self.has(r.Addr()) {
 			all = append(all, r.Masked())
 		}

@@ -124,7 +124,7 @@ func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, p
 		rules = append(rules, fmt.Sprintf("%s saddr != %s fib saddr type != local meta mark set %#x",
 			ip, r.self.ClusterCIDR.Masked(), clienttunnel.EntryMark))
 	}
-	if len(svc.Spec.LoadBalancerSourceRanges) == 0 {
+	if len(published.SourceRanges(svc)) == 0 {
 		r.table.chains[p.name] = nft.Chain{Rules: append(rules, "goto "+balanced)}
 		return
 	}
