@@ -21,12 +21,7 @@ func FixedAddress(a netip.Addr) func(netip.Addr, []netip.AddrPort) (netip.Addr, 
 // Devices are a machine's network devices, among whose addresses a peer finds its own.
 type Devices struct {
 	Sockets sockets.Stack  // nil: this machine's
-	Own     []netip.Prefix // the cluster's networks, whose addresses are not the machine's
-}
-
-// Advertiser is [Devices.Advertiser] of this machine.
-func Advertiser(preferred netip.Addr, own []netip.Prefix) func(current netip.Addr, towards []netip.AddrPort) (netip.Addr, error) {
-	return Devices{Own: own}.Advertiser(preferred)
+	Own     []netip.Prefix // the cluster's networks, its first IP family first; their addresses are not the machine's
 }
 
 // Addresses is [Devices.Addresses] of this machine.

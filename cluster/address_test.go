@@ -67,16 +67,16 @@ func TestAddressesOfThisMachine(t *testing.T) {
 	}
 	// Without peers to go by it is the preferred one, if that is ours.
 	for _, a := range all {
-		if got, err := Advertiser(a, nil)(netip.Addr{}, nil); err != nil || got != a {
+		if got, err := (Devices{}).Advertiser(a, netip.Addr{})(netip.Addr{}, nil); err != nil || got != a {
 			t.Errorf("advertised: %s, %v, want %s", got, err, a)
 		}
-		if got, err := Advertiser(netip.MustParseAddr("192.0.2.77"), nil)(a, nil); err != nil || got != a {
+		if got, err := (Devices{}).Advertiser(netip.MustParseAddr("192.0.2.77"), netip.Addr{})(a, nil); err != nil || got != a {
 			t.Errorf("advertised: %s, %v, want to keep %s", got, err, a)
 		}
 	}
 	// A machine that has no IPv6 address now keeps the one that it told the others, and so for IPv4.
 	for _, gone := range []netip.Addr{netip.MustParseAddr("192.0.2.77"), netip.MustParseAddr("2001:db8::77")} {
-		got, err := Advertiser(gone, nil)(netip.Addr{}, nil)
+		got, err := Devices{}.Advertiser(gone, netip.Addr{})(netip.Addr{}, nil)
 		if err == nil && got.Is4() != gone.Is4() || err != nil && !errors.Is(err, ErrNoAddress) {
 			t.Errorf("instead of %s: %s, %v", gone, got, err)
 		}

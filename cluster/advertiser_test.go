@@ -84,7 +84,7 @@ func TestWhichAddressIsAdvertised(t *testing.T) {
 				peers = append(peers, netip.MustParseAddrPort(c.peer))
 			}
 			machine := &addressedMachine{}
-			advertise := Devices{Sockets: machine}.Advertiser(netip.MustParseAddr(c.preferred))
+			advertise := Devices{Sockets: machine}.Advertiser(netip.MustParseAddr(c.preferred), netip.MustParseAddr("10.0.0.5"))
 			var current netip.Addr
 			for _, s := range c.steps {
 				machine.set(s.machine)
@@ -92,6 +92,58 @@ func TestWhichAddressIsAdvertised(t *testing.T) {
 					var err error
 					if current, err = advertise(current, peers); err != nil || current.String() != s.want {
 						t.Fatalf("with %s it is %s, %v; want %s", s.machine, current, err, s.want)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestTheAddressIsCheckedAgainstThePeers(t *testing.T) {
+	const lan, modem, public = "eth0=10.0.0.5/24 ", "usb0=192.168.8.100/24* ", "usb0=203.0.113.5/24* "
+	type step struct{ machine, peers, want string }
+	for name, c := range map[string]struct {
+		joined string
+		steps  []step
+	}{
+		"a modem is up before the LAN": {"10.0.0.5", []step{
+			{modem, "10.0.0.6", "192.168.8.100"}, {modem + lan, "10.0.0.6", "10.0.0.5"}}},
+		"a modem with a public address": {"10.0.0.5", []step{
+			{public, "10.0.0.6", "203.0.113.5"}, {public + lan, "10.0.0.6 198.51.100.1", "10.0.0.5"}}},
+		"the LAN has been renumbered since the join": {"10.5.0.5", []step{
+			{modem, "10.0.0.6", "192.168.8.100"}, {modem + lan, "10.0.0.6", "10.0.0.5"}}},
+		"another peer's modem has the same network": {"10.0.0.5", []step{
+			{modem, "192.168.8.101 10.0.0.7", "192.168.8.100"}, {modem + lan, "192.168.8.101 10.0.0.7", "10.0.0.5"}}},
+		"all peers advertise their modems": {"10.0.0.5", []step{
+			{modem, "10.0.0.6", "192.168.8.100"}, {modem + lan, "100.70.0.6", "10.0.0.5"}}},
+		"the first peer gets a neighbour": {"192.168.8.100", []step{
+			{modem + lan, "", "192.168.8.100"}, {modem + lan, "10.0.0.6", "10.0.0.5"}}},
+		"the peers are behind the LAN's router": {"10.0.0.5", []step{
+			{modem, "10.9.0.6", "192.168.8.100"}, {modem + "eth0=10.0.0.9/24*", "10.9.0.6", "10.0.0.9"}}},
+		"a peer that alternates between two LANs is not chased": {"10.0.0.5", []step{
+			{modem + lan, "192.168.8.7", "192.168.8.100"}, {modem + lan, "10.0.0.6", "10.0.0.5"},
+			{modem + lan, "192.168.8.7", "10.0.0.5"}}},
+		"IPv6 is up before DHCP": {"10.0.0.5", []step{
+			{"eth0=fd77::5/64*", "10.0.0.6", "fd77::5"}, {"eth0=fd77::5/64* " + lan, "[fd77::6]", "10.0.0.5"}}},
+		"a server with remote peers gets a neighbour": {"203.0.113.5", []step{
+			{public + lan, "198.51.100.1", "203.0.113.5"}, {public + lan, "198.51.100.1 10.0.0.6", "203.0.113.5"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			machine := &addressedMachine{}
+			machine.set(c.steps[0].machine)
+			devices := Devices{Sockets: machine, Own: []netip.Prefix{netip.MustParsePrefix("10.42.0.0/16")}}
+			advertise := devices.Advertiser(machine.fallback, netip.MustParseAddr(c.joined))
+			var current netip.Addr
+			for _, s := range c.steps {
+				machine.set(s.machine)
+				var peers []netip.AddrPort
+				for peer := range strings.FieldsSeq(s.peers) {
+					peers = append(peers, netip.MustParseAddrPort(peer+":7946"))
+				}
+				for range 2 { // asking again changes nothing
+					var err error
+					if current, err = advertise(current, peers); err != nil || current.String() != s.want {
+						t.Fatalf("with %s and the peers %s it is %s, %v; want %s", s.machine, s.peers, current, err, s.want)
 					}
 				}
 			}

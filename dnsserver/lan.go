@@ -11,6 +11,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/private"
 	"github.com/rundigitalplatform/rookery/published"
 )
 
@@ -51,20 +52,12 @@ type Peer struct {
 	Hidden bool
 }
 
-// private are the addresses that do not come from the internet.
-func private() (all []netip.Prefix) {
-	for _, s := range []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7", "fe80::/10"} {
-		all = append(all, netip.MustParsePrefix(s))
-	}
-	return all
-}
-
 func (l LAN) withDefaults() LAN {
 	if l.Zone != "" {
 		l.Zone = dns.CanonicalName(l.Zone)
 	}
 	if l.Networks == nil {
-		l.Networks = private()
+		l.Networks = private.Networks()
 	}
 	if l.Rate == 0 {
 		l.Rate = defaultRate

@@ -120,7 +120,7 @@ func (p *Peer) composeGossip() (err error) {
 	local := addresses.Local{
 		Name: id.Name(), Address: cfg.Address, Settings: settings, Records: p.registry, Sockets: p.machine.Sockets,
 	}
-	advertise := local.Devices().Advertiser(cfg.Address)
+	advertise := local.Devices().Advertiser(cfg.Address, id.JoinedAt())
 	if cfg.Advertised.IsValid() {
 		advertise = cluster.FixedAddress(cfg.Advertised)
 	}

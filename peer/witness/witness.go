@@ -138,7 +138,7 @@ func compose(cfg Config, log *slog.Logger) (*witness, error) {
 		return nil, err
 	}
 	w.registry = cluster.NewRegistry(w.store, id.Settings())
-	advertise := cluster.Advertiser(cfg.Address, id.Settings().Networks())
+	advertise := cluster.Devices{Own: id.Settings().Networks()}.Advertiser(cfg.Address, id.JoinedAt())
 	if cfg.Chosen {
 		advertise = cluster.FixedAddress(cfg.Address)
 	}
