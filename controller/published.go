@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/private"
 	"github.com/rundigitalplatform/rookery/published"
 )
 
@@ -98,7 +99,8 @@ func publishedAt(s *corev1.Service, nodes []*corev1.Node, site ...netip.Addr) (a
 		}
 		for _, address := range node.Status.Addresses {
 			a, err := netip.ParseAddr(address.Address)
-			if err == nil && address.Type == corev1.NodeInternalIP && fits(a) &&
+			open := !private.IsPublic(a) || published.IsPublicOn(s, node.Name)
+			if err == nil && address.Type == corev1.NodeInternalIP && fits(a) && open &&
 				!slices.ContainsFunc(node.Status.Conditions, unreachable) {
 				all = append(all, at(a))
 			}

@@ -38,5 +38,11 @@ func TestPublishedPortsListTheLivingPeers(t *testing.T) {
 		if strings.Join(got, " ") != want {
 			t.Errorf("at %q: got %v, want %s", address, got, want)
 		}
+		if address == "" {
+			s.Annotations = map[string]string{published.PublicAnnotation: "b"}
+			if all := publishedAt(s, peers); len(all) != 2 || all[0].IP != "fd00::1" || all[1].IP != "192.0.2.2" {
+				t.Errorf("public only on b: got %v", all)
+			}
+		}
 	}
 }

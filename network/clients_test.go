@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // visitor is a machine behind a second device of m, to which no other peer has a route.
@@ -53,6 +55,17 @@ func TestPublishedPortsKeepTheClientsAddress(t *testing.T) {
 				only(t, a.dial("udp", on(entry.at(ip), 53), 1), "a "+home.at(ip))
 				only(t, v.dial("tcp", on(ip, 8080), 1), "a "+entry.own(ip)) // no published port
 			}
+
+			t.Log("the visitor asks at a public address")
+			l.put(l.publishing(map[string]string{published.PublicAnnotation: home.name}, a))
+			for _, ip := range a.addrs {
+				soon(t, "closed", func() map[string]int { return v.dial("tcp", wan(ip, 80), 1) }, refused)
+				only(t, v.dial("udp", wan(ip, 53), 1), refused)
+				only(t, home.dial("tcp", on(entry.at(ip), 80), 1), "a "+home.at(ip))
+				only(t, entry.dial("udp", on(byFamily(ip)("127.0.0.1", "::1"), 53), 1), "a "+entry.own(ip))
+			}
+			l.put(l.publishing(map[string]string{published.PublicAnnotation: home.name + "," + entry.name}, a))
+			v.isSeenBy(t, a, v.at)
 
 			if testing.Short() {
 				return

@@ -24,6 +24,8 @@ type serviceExtension struct {
 	Hosts []string `json:"hosts"`
 	Port  uint16   `json:"port"`
 	ACME  bool     `json:"acme"`
+	// Public are the peers at whose public addresses the ports answer; nil: the project's host.
+	Public []string `json:"public"`
 }
 
 // extension reads x-rookery of the thing at path into a pointer to a struct with JSON tags. It refuses unknown keys and

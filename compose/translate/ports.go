@@ -47,7 +47,7 @@ func (t *translation) ports() (all []mapping) {
 	}
 	for _, p := range t.pods {
 		own := slices.DeleteFunc(slices.Clone(all), func(m mapping) bool { return m.service.pod != p })
-		t.publish(p, own)
+		t.publish(p, own, t.publicPeers(own))
 		t.admitPublished(p, own)
 	}
 	return all
@@ -70,13 +70,16 @@ func (t *translation) mappingsOf(s *service) []mapping {
 	return all
 }
 
-// publish adds the Services of a pod's mappings.
-func (t *translation) publish(p *pod, mappings []mapping) {
+// publish adds the Services of a pod's mappings. Without public peers (nil), admission chooses them.
+func (t *translation) publish(p *pod, mappings []mapping, public []string) {
 	byAddress := map[netip.Addr]*v1.Service{}
 	for _, m := range mappings {
 		svc := byAddress[m.host.Addr]
 		if svc == nil {
 			svc = t.publishedService(p, m.host.Addr)
+			if public != nil {
+				svc.Annotations[published.PublicAnnotation] = strings.Join(public, ",")
+			}
 			byAddress[m.host.Addr] = svc
 			t.add(svc)
 		}

@@ -67,6 +67,34 @@ func TestPortsArePublished(t *testing.T) {
 	}
 }
 
+func TestPortsArePublicOnlyWhereTheUserAsked(t *testing.T) {
+	const unset = "unset"
+	for _, c := range []struct{ local, gateway, extension, want string }{
+		{"a", "", "", "a"},
+		{"a", "b", "", "b"}, // the first `up` ran there
+		{"", "", "", unset},
+		{"a", "", "public: [b, c]", "b,c"},
+		{"", "", `public: "*"`, "*"},
+		{"a", "", "public: []", ""},
+	} {
+		site := siteWithHolders()
+		site.Local, site.Gateway = c.local, c.gateway
+		o := translatedAt(t, site, `services: {web: {image: x, ports: ["0.0.0.0:81:80"], x-rookery: {`+c.extension+`}}}`)
+		got := unset
+		for _, svc := range objectsOf[*v1.Service](o) {
+			if peers, set := svc.Annotations[published.PublicAnnotation]; set {
+				got = peers
+			}
+		}
+		if got != c.want {
+			t.Errorf("%+v: public on %q", c, got)
+		}
+		if o.wantQuiet(); c.want == "a" {
+			o.wantFinding(compose.Note, "services.web.ports", "closed at the public addresses of b, c")
+		}
+	}
+}
+
 func TestAFreePortStaysUnlessAnotherHasIt(t *testing.T) {
 	chosen := func(holders ...published.Holder) published.Port {
 		o := translatedAt(t, siteWithHolders(holders...), withPorts("80"))
@@ -157,6 +185,7 @@ func TestAProgramWithASocketForEachFamilyIsToldOnce(t *testing.T) {
 	both, v4 := published.One("", 22), published.One("", 22)
 	v4.Addr = netip.IPv4Unspecified()
 	site := siteWithHolders(published.Holder{Port: both, Program: "sshd"}, published.Holder{Port: v4, Program: "sshd"})
+	site.Local = "" // no note about the other peers' public addresses
 	if got := translatedAt(t, site, withPorts(`"22:22"`)).Findings; len(got) != 1 {
 		t.Errorf("findings: %v", got)
 	}

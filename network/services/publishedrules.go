@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/knftables"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/private"
 	"github.com/rundigitalplatform/rookery/internal/objects/reach"
 	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
@@ -35,10 +36,11 @@ type publishedRules struct {
 	objects objects
 	site    Site
 	hosts   Hosts
+	exposed bool // see [Publishing.Exposed]
 
 	table    table
 	lookUp   []string
-	services []string // lookUp without what programs hold
+	services []string // lookUp without what programs hold, and for any address
 	routes   []route
 }
 
@@ -93,6 +95,22 @@ func (r *publishedRules) match(port published.Port) string {
 	return text
 }
 
+// matchPrivate is the part of a rule that leaves out packets from the Internet. The machine's firewall and programs
+// then get them, as if nothing were published.
+func (r *publishedRules) matchPrivate() string {
+	networks := []string{r.loopback()}
+	for _, network := range private.Networks() {
+		if r.self.has(network.Addr()) {
+			networks = append(networks, network.String())
+		}
+	}
+	ip, set := r.self.family(), strings.Join(networks, " , ")
+	if r.exposed {
+		return fmt.Sprintf("%[1]s saddr { %[2]s } %[1]s daddr { %[2]s }", ip, set)
+	}
+	return fmt.Sprintf("%s daddr { %s }", ip, set)
+}
+
 // publish writes the rule that finds a port, and its chains. Only these change with the endpoints. A port without
 // endpoints is not translated, so the kernel refuses its clients.
 func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, port published.Port) {
@@ -111,7 +129,11 @@ func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, p
 	}
 	to := publishedEndpoints(svc, all, r.self)
 	find := r.match(port) + " goto " + p.name
-	r.lookUp, r.services = append(r.lookUp, find), append(r.services, find)
+	r.services = append(r.services, find)
+	if port.Everywhere() && !published.IsPublicOn(svc, r.self.Node) {
+		find = r.matchPrivate() + " " + find
+	}
+	r.lookUp = append(r.lookUp, find)
 	r.routes = append(r.routes, route{port: port, to: flowTargets(all, to)})
 	if len(to) == 0 {
 		r.table.chains[p.name] = nft.Chain{Rules: []string{"accept"}}

@@ -47,6 +47,9 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 		unreached = c.cfg.Parts.Unreached()
 	}
 	f.Others = c.cfg.Roster.Others(unreached)
+	if len(f.Status.Peers) > 1 { // a site's only peer is public by default
+		f.Found = append(f.Found, c.publicPorts()...)
+	}
 
 	r := monitor.Report{Running: time.Since(c.cfg.Daemon.Started), Lacks: map[string]string{}}
 	r.New = slices.ContainsFunc(f.Status.Peers, func(peer admin.PeerInfo) bool {
@@ -92,6 +95,19 @@ func (c *Collector) addressFacts() status.Address {
 	a.Dialled = met && !self.Hidden
 	a.Have, a.Unread = cluster.Addresses(c.cfg.Daemon.Settings.Networks())
 	return a
+}
+
+// publicPorts are the published ports that are open at this peer's public address although nobody asked for it.
+func (c *Collector) publicPorts() []admin.Problem {
+	services, _ := c.cfg.Informers.Core().V1().Services().Lister().List(labels.Everything()) // a cache has no errors
+	if services = slices.DeleteFunc(services, status.ChoosesItsAddresses); len(services) == 0 {
+		return nil
+	}
+	addresses, err := cluster.Addresses(c.cfg.Daemon.Settings.Networks())
+	if err != nil {
+		c.cfg.Log.Warn("this machine's public addresses are not known", "err", err)
+	}
+	return status.PublicPorts(c.cfg.Daemon.Name, append(addresses, c.cfg.Daemon.Advertised), services)
 }
 
 // Shared is what any peer can see.

@@ -1,0 +1,63 @@
+package admission
+
+import (
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/admission"
+	"k8s.io/apiserver/pkg/warning"
+	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/kubernetes/pkg/apis/core"
+
+	"github.com/rundigitalplatform/rookery/published"
+)
+
+func TestPublicAddressesAreClosedByDefault(t *testing.T) {
+	const unset = "unset"
+	service := func(public string) *core.Service {
+		s := &core.Service{Spec: core.ServiceSpec{Type: core.ServiceTypeLoadBalancer, LoadBalancerClass: new(published.Class)}}
+		if public != unset {
+			s.Annotations = map[string]string{published.PublicAnnotation: public}
+		}
+		return s
+	}
+	node := func(name, address string) runtime.Object {
+		n := &corev1.Node{Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Address: address}}}}
+		n.Name = name
+		return n
+	}
+	server := []runtime.Object{node("server", "203.0.113.1")}
+	both := []runtime.Object{node("home", "192.168.1.5"), server[0]}
+	for name, c := range map[string]struct {
+		nodes       []runtime.Object
+		old         runtime.Object
+		given, want string
+		warned      bool
+	}{
+		"the only peer":               {server, nil, unset, "server", false},
+		"one of several":              {both, nil, unset, "", true},
+		"the user's choice":           {both, nil, "*", "*", false},
+		"the choice is removed":       {both, service("*"), unset, "", true},
+		"a Service starts to publish": {both, &core.Service{}, unset, "", true},
+		"it predates the annotation":  {both, service(unset), unset, unset, false},
+	} {
+		svc := service(c.given)
+		a := admission.NewAttributesRecord(svc, c.old, schema.GroupVersionKind{}, "shop", "x",
+			schema.GroupVersionResource{}, "", admission.Create, nil, false, nil)
+		var said warned
+		p := newHolders(Config{Client: fake.NewClientset(c.nodes...)})
+		if err := p.Admit(warning.WithWarningRecorder(t.Context(), &said), a, nil); err != nil {
+			t.Fatal(err)
+		}
+		got, set := svc.Annotations[published.PublicAnnotation]
+		if !set {
+			got = unset
+		}
+		if got != c.want || strings.Contains(strings.Join(said, ""), "public addresses of server.") != c.warned {
+			t.Errorf("%s: got %q and the warnings %q, want %q", name, got, said, c.want)
+		}
+	}
+}

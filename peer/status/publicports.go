@@ -1,0 +1,51 @@
+package status
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/private"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/published"
+)
+
+// ChoosesItsAddresses is false for a Service with published ports that predates [published.PublicAnnotation].
+func ChoosesItsAddresses(s *corev1.Service) bool {
+	return !published.Is(s) || metav1.HasAnnotation(s.ObjectMeta, published.PublicAnnotation)
+}
+
+// PublicPorts reports the Services that answer at one of the peer's addresses that is public, only because they predate
+// [published.PublicAnnotation].
+func PublicPorts(self string, addresses []netip.Addr, services []*corev1.Service) (all []admin.Problem) {
+	for _, s := range slices.SortedFunc(slices.Values(services), published.Precedence) {
+		ports, _ := published.Of(s) // with an error it has none
+		if len(ports) == 0 || !ports[0].Everywhere() || len(published.SourceRanges(s)) > 0 || ChoosesItsAddresses(s) {
+			continue
+		}
+		i := slices.IndexFunc(addresses, func(a netip.Addr) bool {
+			family := corev1.IPv6Protocol
+			if a.Is4() {
+				family = corev1.IPv4Protocol
+			}
+			only := ports[0].Addr
+			return private.IsPublic(a) && slices.Contains(s.Spec.IPFamilies, family) &&
+				(!only.IsValid() || only.Is4() == a.Is4())
+		})
+		if i < 0 {
+			continue
+		}
+		annotate := fmt.Sprintf("rookery -n %s annotate service %s %s", s.Namespace, s.Name, published.PublicAnnotation)
+		problem := admin.OnPeer(self, "public/"+s.Namespace+"/"+s.Name, admin.Warning,
+			fmt.Sprintf("Service %s/%s is open to the Internet at %s, whatever the machine's firewall says",
+				s.Namespace, s.Name, addresses[i]),
+			fmt.Sprintf("close it with `%[1]s=`, or keep it open with `%[1]s=%[2]s` (in a Compose file: "+
+				"x-rookery: {public: [%[2]s]})", annotate, self))
+		problem.Object = objectOf("Service", s)
+		all = append(all, problem)
+	}
+	return all
+}

@@ -1,0 +1,30 @@
+package status
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+func TestPortsThatAreStillPublic(t *testing.T) {
+	const service = `{metadata: {namespace: shop, name: db, annotations: {%s}}, spec: {type: LoadBalancer,
+  loadBalancerClass: rookery/peers, ipFamilies: [IPv4], ports: [{port: 5432}]}}`
+	for _, c := range []struct {
+		address, annotations string
+		reported             bool
+	}{
+		{"203.0.113.1", "", true},
+		{"100.64.0.1", "", false},
+		{"2001:db8::1", "", false},
+		{"203.0.113.1", "rookery.io/publish-public: server", false},
+		{"203.0.113.1", "rookery.io/publish-address: 127.0.0.1", false},
+	} {
+		addresses := []netip.Addr{netip.MustParseAddr("192.168.1.5"), netip.MustParseAddr(c.address)}
+		all := PublicPorts("server", addresses, []*corev1.Service{parse[corev1.Service](service, c.annotations)})
+		if (len(all) > 0) != c.reported || c.reported && !strings.Contains(all[0].What, "shop/db is open to the Internet") {
+			t.Errorf("%+v: got %+v", c, all)
+		}
+	}
+}
