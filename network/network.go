@@ -31,6 +31,7 @@ import (
 	"github.com/moby/locker"
 	"sigs.k8s.io/knftables"
 
+	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/network/hostports"
 	"github.com/rundigitalplatform/rookery/network/ipam"
 	"github.com/rundigitalplatform/rookery/network/nft"
@@ -171,6 +172,7 @@ type Network struct {
 
 	noStandIns atomic.Pointer[error]
 	firewalld  firewalldCache
+	conflict   atomic.Pointer[announce.Conflict]
 
 	tunnels
 	podSection
@@ -257,6 +259,7 @@ func (n *Network) Run(ctx context.Context) error {
 	wait.Go(func() { n.followPaths(ctx) })
 	wait.Go(func() { n.guard.Run(ctx) })
 	wait.Go(func() { n.clients.probe(ctx) })
+	wait.Go(func() { n.watchRival(ctx) })
 	n.keep(ctx)
 	wait.Wait()
 	return errors.Join(n.releaseLANs(ctx), n.close())

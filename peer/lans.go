@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/network"
+	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -18,6 +19,7 @@ import (
 // onLANs is a [PodNetwork] whose pods can have interfaces on the machine's LANs, as those of Linux can.
 type onLANs interface {
 	node.LANs
+	AddressConflict() *announce.Conflict
 	LANFaults() map[string]*podoptions.LANFault
 	ProbeLANs(ctx context.Context, addrs []netip.Addr) (map[netip.Addr]string, error)
 }
@@ -55,7 +57,7 @@ func lanStrangers(p *Peer) func(context.Context, []netip.Addr) (map[netip.Addr]s
 	}
 }
 
-// lanProblems are those of the addresses that this peer's pods have on LANs.
+// lanProblems are those of the addresses that this peer and its pods have on LANs.
 func lanProblems(p *Peer) func() []admin.Problem {
 	lister := p.api.Informers().Core().V1().Pods().Lister()
 	return func() (all []admin.Problem) {
@@ -63,9 +65,14 @@ func lanProblems(p *Peer) func() []admin.Problem {
 		if !can {
 			return nil
 		}
+		if c := n.AddressConflict(); c != nil {
+			what := fmt.Sprintf("the device with the MAC address %s also uses the peer's address %s, "+
+				"so clients and other peers reach either one", c.MAC, c.Address)
+			all = append(all, admin.OnPeer(p.id.Name(), "conflict/"+c.Address.String(), admin.Critical, what, announce.RivalCure))
+		}
 		faults := n.LANFaults()
 		if len(faults) == 0 {
-			return nil
+			return all
 		}
 		pods, _ := lister.List(labels.Everything()) // a cache has no errors
 		for _, pod := range pods {

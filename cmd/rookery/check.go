@@ -104,13 +104,14 @@ func checkMachine(ctx context.Context, cfg config, pod bool) ([]check.Finding, e
 	}
 	if witness {
 		all, _ := preflight(ctx, cfg, nil)
-		return append(all, check.Clock(time.Now())), nil
+		return append(append(all, addressConflicts(ctx)...), check.Clock(time.Now())), nil
 	}
 	engine, err := cfg.engine(slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}
 	all, _ := preflight(ctx, cfg, engine)
+	all = append(all, addressConflicts(ctx)...)
 	settings, err := cfg.clusterSettings()
 	if err != nil { // which preflight has said
 		if settings, err = cfg.settings(); err != nil {

@@ -197,6 +197,19 @@ func TestAddressChanges(t *testing.T) {
 	shared.Agree(t)
 }
 
+// Another device takes a peer's address.
+func TestAnotherDeviceTakesAPeersAddress(t *testing.T) {
+	labtest.Soak(t) // with -short: announce.TestRival
+	shared.Begin(t)
+	const says = "also uses the peer's address 10.77.0.2"
+	shared.Sh(t, "client", "ip address add 10.77.0.2/32 dev eth0")
+	labtest.Shows(t, shared.Lab, patience, "h2", "rookery check", "also uses this machine's address 10.77.0.2")
+	labtest.Shows(t, shared.Lab, patience, "h2", "rookery status", says)
+	labtest.Shows(t, shared.Lab, patience, "h1", "rookery status", says)
+	shared.Sh(t, "client", "ip address del 10.77.0.2/32 dev eth0")
+	labtest.Shows(t, shared.Lab, 3*patience, "h1", "rookery status", "Nothing is wrong")
+}
+
 // A new router: all machines were off, and come back with other addresses, which they get after rookery has started.
 // They find each other by themselves.
 func TestAllAddressesChange(t *testing.T) {
