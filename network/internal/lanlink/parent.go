@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -29,10 +30,41 @@ func (l *Link) findParent(devices podoptions.LANDevices) error {
 	if l.Parent, err = netlink.LinkByName(device.Name); err != nil {
 		return fmt.Errorf("find the device %s: %w", device.Name, err)
 	}
-	if vlan != 0 {
+	if vlan == 0 {
+		return nil
+	}
+	links, err := overlay.Dump(netlink.LinkList)
+	if err != nil {
+		return fmt.Errorf("list devices: %w", err)
+	}
+	existing := findVLAN(links, l.Parent, vlan)
+	if existing == nil {
 		return l.addVLAN(vlan)
 	}
+	l.Parent = existing
+	if err := netlink.LinkSetUp(existing); err != nil {
+		return fmt.Errorf("bring up the device %s: %w", existing.Attrs().Name, err)
+	}
 	return nil
+}
+
+// findVLAN returns the device that carries a VLAN of the trunk under any name, or nil. The kernel allows only one.
+// If that device is a bridge's port, it is the bridge: a port takes no macvlan.
+func findVLAN(links []netlink.Link, trunk netlink.Link, id int) netlink.Link {
+	i := slices.IndexFunc(links, func(link netlink.Link) bool {
+		vlan, ok := link.(*netlink.Vlan)
+		return ok && vlan.VlanId == id && vlan.ParentIndex == trunk.Attrs().Index &&
+			vlan.VlanProtocol != netlink.VLAN_PROTOCOL_8021AD
+	})
+	if i < 0 {
+		return nil
+	}
+	for _, link := range links {
+		if link.Attrs().Index == links[i].Attrs().MasterIndex && link.Type() == "bridge" {
+			return link
+		}
+	}
+	return links[i]
 }
 
 // addVLAN makes the parent one of its VLANs. The machine itself takes no address there.
@@ -44,7 +76,7 @@ func (l *Link) addVLAN(id int) error {
 	switch {
 	case errors.Is(err, unix.EOPNOTSUPP):
 		return l.fault("the machine's kernel has no VLANs", "install its module 8021q, or reboot if it was updated")
-	case errors.Is(err, unix.EEXIST): // for another pod just now, or it is down
+	case errors.Is(err, unix.EEXIST): // it was created for another pod just now
 		err = nil
 	case err == nil:
 		err = errors.Join(netlink.LinkSetAlias(vlan, vlanAlias), setIPv6(attrs.Name, false))
