@@ -87,7 +87,7 @@ func (p *provisioner) giveBack(ctx context.Context, claim *corev1.PersistentVolu
 		return wait()
 	}
 	i := slices.IndexFunc(kept.Items, func(k inventory.Kept) bool {
-		return k.Name == was.Volume && k.Claim == claim.Namespace+"/"+claim.Name && k.Kind == volume.Kind(empty)
+		return k.Name == was.Volume && k.Claim == claim.Namespace+"/"+claim.Name && volume.Allows(class, k.Kind)
 	})
 	if i < 0 {
 		p.events.Event(claim, corev1.EventTypeWarning, "DataNotReturned", "An update had deleted the claim. "+

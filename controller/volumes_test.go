@@ -140,7 +140,7 @@ func TestVolumes(t *testing.T) {
 	})
 
 	// A class that does not wait, and a claim that cannot be had.
-	_, err = c.admin.StorageV1().StorageClasses().Create(ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "now"}, Provisioner: volume.Driver, ReclaimPolicy: ptr.To(corev1.PersistentVolumeReclaimRetain)}, metav1.CreateOptions{})
+	_, err = c.admin.StorageV1().StorageClasses().Create(ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "now"}, Provisioner: volume.Driver, Parameters: map[string]string{"kind": volume.KindLocal}, ReclaimPolicy: ptr.To(corev1.PersistentVolumeReclaimRetain)}, metav1.CreateOptions{})
 	must(t, err)
 	for _, mode := range []corev1.PersistentVolumeMode{corev1.PersistentVolumeFilesystem, corev1.PersistentVolumeBlock} {
 		_, err := claims.Create(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: map[bool]string{true: "block", false: "files"}[mode == corev1.PersistentVolumeBlock]}, Spec: corev1.PersistentVolumeClaimSpec{

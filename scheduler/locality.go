@@ -125,7 +125,7 @@ func (l *locality) locate(namespace, name string) (location, bool) {
 	pv, err := l.volumes.Get(claim.Spec.VolumeName)
 	if err != nil {
 		class, err := l.classes.Get(storagehelpers.GetPersistentVolumeClaimClass(claim))
-		return location{}, err == nil && class.Provisioner == volume.Driver && class.Parameters["kind"] == volume.KindReplicated
+		return location{}, err == nil && class.Provisioner == volume.Driver && volume.ClassKind(class) == volume.KindReplicated
 	}
 	if volume.Kind(pv) != volume.KindReplicated || claimref.Taken(pv, claim) {
 		return location{}, false

@@ -63,10 +63,7 @@ func (f Found) Volume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageC
 		SetPool(pv, pool)
 		return pv
 	}
-	pv.Spec.CSI.VolumeAttributes = map[string]string{kindParameter: KindReplicated}
-	if class != nil && class.Parameters[kindParameter] == KindReplicated {
-		pv.Spec.CSI.VolumeAttributes = class.Parameters
-	}
+	pv.Spec.CSI.VolumeAttributes = replicatedAttributes(class)
 	SetPool(pv, pool)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, HomeAnnotation, f.Peer)
 	if pv.Name == f.Name {

@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,7 +19,7 @@ import (
 )
 
 const (
-	// kindParameter of a StorageClass says how its volumes are kept; KindLocal is the default.
+	// kindParameter of a StorageClass says how its volumes are kept: see [ClassKind].
 	kindParameter = "kind"
 	// KindLocal volumes are directories of one machine and stay there. KindReplicated ones are copied to
 	// other machines, and follow their pod.
@@ -51,8 +50,8 @@ func Provision(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 		reclaim = *class.ReclaimPolicy
 	}
 	pv := newVolume("pvc-"+string(claim.UID), claim, class.Name, reclaim)
-	if class.Parameters[kindParameter] == KindReplicated {
-		pv.Spec.CSI.VolumeAttributes = class.Parameters
+	if ClassKind(class) == KindReplicated {
+		pv.Spec.CSI.VolumeAttributes = replicatedAttributes(class)
 	}
 	if SetPool(pv, PoolFor(claim, class, nil)); Kind(pv) == KindReplicated {
 		pv.Annotations[HomeAnnotation] = node
@@ -111,7 +110,7 @@ func CheckClass(class *storagev1.StorageClass) error {
 
 // possible says what of a claim or its class cannot be had.
 func possible(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) error {
-	kind := cmp.Or(class.Parameters[kindParameter], KindLocal)
+	kind := ClassKind(class)
 	if kind != KindLocal && kind != KindReplicated {
 		return fmt.Errorf("StorageClass %s has the kind %q: use %q or %q", class.Name, kind, KindLocal, KindReplicated)
 	}
@@ -165,7 +164,7 @@ func (o *Origin) fits(claim *v1.PersistentVolumeClaim, class *storagev1.StorageC
 	}
 	wanted, has := claim.Spec.Resources.Requests[v1.ResourceStorage], o.Volume.Spec.Capacity[v1.ResourceStorage]
 	switch {
-	case class.Parameters[kindParameter] != KindReplicated:
+	case ClassKind(class) != KindReplicated:
 		return fmt.Errorf("StorageClass %s has volumes of the kind local, which begin empty: "+
 			"use the class replicated for a volume that is created from %s", class.Name, o.What)
 	case wanted.Cmp(has) < 0 && !Unlimited(claim):

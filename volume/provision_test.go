@@ -1,6 +1,7 @@
 package volume_test
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -91,6 +92,29 @@ func TestProvisionFrom(t *testing.T) {
 		content.Spec.Source = snapshotv1.VolumeSnapshotContentSource{SnapshotHandle: &name}
 		if pv := volume.OfContent(content); pv != nil {
 			t.Errorf("a snapshot has the name of a volume: %+v", pv)
+		}
+	}
+}
+
+func TestAClassWithoutKindIsReplicated(t *testing.T) {
+	for _, parameters := range []map[string]string{nil, {"copies": "2"}} {
+		class := &storagev1.StorageClass{Provisioner: volume.Driver, Parameters: parameters}
+		pv, err := volume.Provision(&v1.PersistentVolumeClaim{}, class, "h1", nil)
+		if err != nil || volume.Kind(pv) != volume.KindReplicated || class.Parameters["kind"] != "" {
+			t.Errorf("parameters %v: got %+v, %v", parameters, pv, err)
+		}
+	}
+}
+
+func TestARestoredVolumeKeepsItsKind(t *testing.T) {
+	for _, class := range volume.Classes() {
+		old, err := volume.Provision(&v1.PersistentVolumeClaim{}, class, "h1", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pv, err := volume.Provision(&v1.PersistentVolumeClaim{}, volume.ClassOf(old), "h1", nil)
+		if err != nil || !reflect.DeepEqual(pv, old) {
+			t.Errorf("class %s: got %+v, %v; want %+v", class.Name, pv, err, old)
 		}
 	}
 }

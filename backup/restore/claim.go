@@ -8,7 +8,6 @@ import (
 
 	"github.com/docker/go-units"
 	v1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -166,10 +165,7 @@ func (p *planner) newVolume(s *Step, old *v1.PersistentVolume, saved *backup.Vol
 	if wanted := claim.Spec.Resources.Requests.Storage(); wanted.Cmp(*old.Spec.Capacity.Storage()) < 0 {
 		claim.Spec.Resources.Requests = old.Spec.Capacity
 	}
-	// The class as it was: it may have been deleted or replaced since.
-	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: old.Spec.StorageClassName},
-		Parameters: old.Spec.CSI.VolumeAttributes, ReclaimPolicy: &old.Spec.PersistentVolumeReclaimPolicy}
-	pv, err := volume.Provision(claim, class, home, nil)
+	pv, err := volume.Provision(claim, volume.ClassOf(old), home, nil)
 	if err != nil {
 		return &obstacle{fmt.Errorf("make a volume for claim %s: %w", alias.InProject(s.object), err)}
 	}

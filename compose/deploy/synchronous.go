@@ -25,7 +25,7 @@ func (u *upgrade) checkSynchronous(ctx context.Context) error {
 		case apierrors.IsNotFound(err) || apierrors.IsForbidden(err):
 		case err != nil:
 			return fmt.Errorf("read the class of claim %s: %w", claim.Name, err)
-		case class.Provisioner != volume.Driver || class.Parameters["kind"] != volume.KindReplicated:
+		case class.Provisioner != volume.Driver || volume.ClassKind(class) != volume.KindReplicated:
 			u.plan.Findings = append(u.plan.Findings, refusal("volumes", "only a replicated volume can be synchronous, and %s "+
 				"has the class %s: remove x-rookery.synchronous", alias.InProject(claim), class.Name))
 			continue

@@ -43,6 +43,7 @@ func TestAClassWithoutCopiesIsNotSynchronous(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, "synchronous-scratch")
 	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "scratch"}, Provisioner: volume.Driver}
+	class.Parameters = map[string]string{"kind": volume.KindLocal}
 	_, err := admin.StorageV1().StorageClasses().Create(t.Context(), class, metav1.CreateOptions{})
 	u.must(err)
 	u.fails(u.up(fmt.Sprintf(withSynchrony, "synchronous: true, class: scratch"), UpOptions{}), "db has the class scratch")

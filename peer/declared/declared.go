@@ -91,7 +91,8 @@ func (r *Reader) Read(ctx context.Context, revision int64) (status.Objects, erro
 	errs = append(errs, cached(&o.Namespaces, core.Namespaces().Lister().List), cached(&o.Nodes, core.Nodes().Lister().List),
 		cached(&o.Pods, core.Pods().Lister().List), cached(&o.Services, core.Services().Lister().List),
 		cached(&o.Claims, core.PersistentVolumeClaims().Lister().List), cached(&o.Volumes, core.PersistentVolumes().Lister().List),
-		cached(&o.Slices, f.Discovery().V1().EndpointSlices().Lister().List), cached(&o.Ingresses, f.Networking().V1().Ingresses().Lister().List))
+		cached(&o.Slices, f.Discovery().V1().EndpointSlices().Lister().List), cached(&o.Ingresses, f.Networking().V1().Ingresses().Lister().List),
+		cached(&o.Classes, f.Storage().V1().StorageClasses().Lister().List))
 	o.RBAC = confinement.ReadRBAC(f.Rbac().V1())
 	o.Now, o.Events = time.Now(), func(obj metav1.Object) []corev1.Event { return r.Events(ctx, obj) }
 	o.Revisions = func(obj metav1.Object) []appsv1.ControllerRevision { return r.revisions(ctx, obj) }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/host/nas"
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
@@ -106,5 +107,25 @@ func (c comparison) unsynchronous(claim *corev1.PersistentVolumeClaim) []admin.P
 		What: alias.Called(claim) + " is not synchronous, although its annotation asks for that: its volume is not replicated",
 		Do: fmt.Sprintf("copy its data into a claim of the class %s; or remove the annotation %s: %s",
 			volume.SynchronousClass, volume.SynchronousAnnotation, command("edit pvc", claim)),
+	}}
+}
+
+// unreplicated reports a claim whose volume is local although its StorageClass does not ask for that. Up to version
+// 0.5.0, a class without a kind made such volumes.
+func (c comparison) unreplicated(claim *corev1.PersistentVolumeClaim) []admin.Problem {
+	pv := find(c.Volumes, func(pv *corev1.PersistentVolume) bool { return pv.Name == claim.Spec.VolumeName })
+	if pv == nil || volume.Kind(pv) != volume.KindLocal {
+		return nil
+	}
+	class := find(c.Classes, func(class *storagev1.StorageClass) bool { return class.Name == pv.Spec.StorageClassName })
+	if class == nil || class.Provisioner != volume.Driver || volume.ClassKind(class) != volume.KindReplicated {
+		return nil
+	}
+	return []admin.Problem{{
+		ID: "claim/" + claim.Namespace + "/" + claim.Name + "/replicas",
+		What: fmt.Sprintf("%s has a local volume without replicas, although new volumes of its StorageClass %s are replicated",
+			alias.Called(claim), class.Name),
+		Do: "stop its pods, run `rookery volumes export`, and import the archive into a new claim; " +
+			"or, if local volumes are intended, create the class again with the parameter kind: local",
 	}}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -68,6 +69,28 @@ func TestOnlyAReplicatedVolumeIsSynchronous(t *testing.T) {
 		claim := parse[corev1.PersistentVolumeClaim](`{metadata: {annotations: {rookery.io/synchronous: %q}}, spec: {volumeName: pv}}`, c.value)
 		o := Objects{Volumes: []*corev1.PersistentVolume{parse[corev1.PersistentVolume](`{metadata: {name: pv}, spec: {%s}}`, c.source)}}
 		if got := (comparison{Objects: o}).unsynchronous(claim); len(got) != c.problems {
+			t.Errorf("%+v: %v", c, got)
+		}
+	}
+}
+
+func TestALocalVolumeOfAClassWithoutKind(t *testing.T) {
+	for _, c := range []struct {
+		parameters, attributes string
+		problems               int
+	}{
+		{"", "", 1},
+		{"kind: local", "", 0},
+		{"", "kind: replicated", 0},
+	} {
+		o := Objects{
+			Classes: []*storagev1.StorageClass{parse[storagev1.StorageClass](
+				`{metadata: {name: own}, provisioner: volumes.rookery.io, parameters: {%s}}`, c.parameters)},
+			Volumes: []*corev1.PersistentVolume{parse[corev1.PersistentVolume](`{metadata: {name: pv}, spec: {storageClassName: own,
+			  csi: {driver: volumes.rookery.io, volumeHandle: pv, volumeAttributes: {%s}}}}`, c.attributes)},
+		}
+		claim := parse[corev1.PersistentVolumeClaim](`{spec: {volumeName: pv}}`)
+		if got := (comparison{Objects: o}).unreplicated(claim); len(got) != c.problems {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

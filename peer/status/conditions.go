@@ -76,7 +76,7 @@ func (c comparison) storage() (all []admin.Problem) {
 				Do:   "its events say why it is not expanded: " + command("describe pvc", claim),
 			})
 		}
-		problems = slices.Concat(problems, unmodified(claim), c.unsynchronous(claim))
+		problems = slices.Concat(problems, unmodified(claim), c.unsynchronous(claim), c.unreplicated(claim))
 		for _, p := range problems {
 			if accepted(claim) || c.accepting[claim.Namespace] {
 				p.Severity = admin.Remark
