@@ -23,8 +23,11 @@ func (l layout) ahead(spare int64) int64 { return max(defaultStep(spare), l.guar
 func (l layout) oversized(spare int64) bool { return l.reserved-l.end >= l.ahead(spare)+2*smallChunk }
 
 // next is the layout to have on a disk with so much to spare, when held bytes are not offered to writers. With cut, the
-// reservation may shrink.
+// reservation may shrink. A negative spare always shrinks it, as far as the chunks allow.
 func (l layout) next(spare, held int64, cut bool) layout {
+	if spare < 0 {
+		l.reserved, spare = max((l.reserved+spare)/growUnit*growUnit, l.end), 0
+	}
 	ahead, most := l.ahead(spare), l.reserved+spare/growUnit*growUnit
 	if l.reserved-l.end < max(ahead/2, l.guard()) || cut && l.oversized(spare) {
 		l.reserved = max(min(l.end+ahead/growUnit*growUnit, most), l.end)

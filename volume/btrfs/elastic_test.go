@@ -38,6 +38,15 @@ func TestLayouts(t *testing.T) {
 	}
 }
 
+func TestALayoutGivesUpWhatTheDiskCannotSupply(t *testing.T) {
+	was := layout{end: gib, reserved: 3 * gib, size: 4 * gib}
+	for spare, want := range map[int64]int64{-gib: 2 * gib, -1: 3*gib - growUnit, -5 * gib: gib} {
+		if got := was.next(spare, 0, false); got != (layout{gib, want, want}) {
+			t.Errorf("with %d to spare, %+v becomes %+v", spare, was, got)
+		}
+	}
+}
+
 // elasticPool is on a disk of its own, and shrinks without delay. The tests fill it with fallocate, which writes nothing.
 func elasticPool(t *testing.T, size int64) (*Store, Config) {
 	cfg := small(t)

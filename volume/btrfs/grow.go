@@ -95,7 +95,7 @@ func (p *pool) look(ctx context.Context) (time.Duration, error) {
 		}
 	}
 	trimmed := p.keepWhole()
-	host, err := hostRoom(p.dir, p.reserve)
+	host, err := p.spare()
 	if err != nil {
 		return longPause, err
 	}
@@ -103,7 +103,7 @@ func (p *pool) look(ctx context.Context) (time.Duration, error) {
 		free.data, err = p.elastic.fit(ctx, free, host)
 		return pause(free), errors.Join(trimmed, err)
 	}
-	more, err := growth(host, free, p.step)
+	more, err := growth(max(host, 0), free, p.step)
 	if more > 0 {
 		err = p.change(layout{size: free.size}, layout{reserved: free.size + more, size: free.size + more})
 	}

@@ -1,6 +1,7 @@
 package btrfs
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,6 +19,15 @@ func hostRoom(dir string, reserve int64) (int64, error) {
 		reserve = int64(fs.Blocks) / 6 * int64(fs.Bsize)
 	}
 	return max(int64(fs.Bavail)*int64(fs.Bsize)-reserve, 0), nil
+}
+
+// spare returns how many bytes the reservation can grow. It does not trust fallocate, which succeeds on ZFS without
+// reserving anything: the part of the reservation that has no blocks still has to come out of the disk's free space.
+// The result is negative if the disk cannot supply that part.
+func (p *pool) spare() (int64, error) {
+	free, err := hostRoom(p.dir, p.reserve)
+	allocated, unknown := allocatedTo(p.image)
+	return free - max(p.reserved-allocated, 0), errors.Join(err, unknown)
 }
 
 // Room is how many bytes more the volumes in a directory may have, when reserve stays free on the disk below it. It is as the
@@ -39,7 +49,8 @@ func Room(dir string, reserve int64) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		room += max(reserved-int64(pool.Blocks-pool.Bavail)*int64(pool.Bsize), 0) // the rest of its size is the host's room
+		// The rest of its size is the host's room. So is the part of its chunks that has no blocks, as on ZFS.
+		room = max(room+reserved-int64(pool.Blocks-pool.Bavail)*int64(pool.Bsize), 0)
 	}
 	return room, nil
 }
