@@ -41,11 +41,17 @@ func TestAWaitThatIsTakenBackUnheard(t *testing.T) {
 	})
 }
 
-// The data of a deleted claim is kept, and comes back with every write.
+// The data of a deleted claim is kept, and comes back with every write. The older replica that two moves have left on
+// the first peer is not reported as lost writes.
 func TestADeletedClaimComesBack(t *testing.T) {
 	Run(t, 3, func(s *Site) {
 		user := s.Peers[0]
 		withNotes(s, s.Peers[1])
+		for _, to := range []*Peer{s.Peers[2], s.Peers[0]} {
+			s.Must(user.Move(notes, to.Name))
+			s.Await(time.Minute, "the move", func() error { return is(s.AwaitWrite(notes, time.Minute), to) })
+			time.Sleep(30 * time.Second)
+		}
 		s.Must(user.verb("delete deployment,pvc notes", func(ctx context.Context, c *Client) error {
 			return errors.Join(c.Kube.AppsV1().Deployments(namespace).Delete(ctx, notes, metav1.DeleteOptions{}),
 				c.Kube.CoreV1().PersistentVolumeClaims(namespace).Delete(ctx, notes, metav1.DeleteOptions{}))
@@ -61,5 +67,6 @@ func TestADeletedClaimComesBack(t *testing.T) {
 		s.Must(user.Apply(notes, Service(notes, 1)))
 		s.AwaitWrite(notes, time.Minute) // it fails if a write is missing
 		s.AwaitProtected()
+		s.AwaitHealthy()
 	})
 }

@@ -101,7 +101,9 @@ func movesHeads(a lifecycle.Action) bool {
 // Note notes what a volume's data is, and that it is kept; nil: it is not.
 func (l *Ledger) Note(name string, about lifecycle.About, kept *lifecycle.Kept, now time.Time) error {
 	if kept != nil {
-		kept = &lifecycle.Kept{Reason: kept.Reason, Life: kept.Life, ID: id(cmp.Or(about.Together, name)), Of: name, Since: now}
+		kept = &lifecycle.Kept{
+			Reason: kept.Reason, Life: kept.Life, History: kept.History, ID: id(cmp.Or(about.Together, name)), Of: name, Since: now,
+		}
 	}
 	return l.each([]string{name}, func(_ int, e *lifecycle.Entry) { e.About, e.Kept = about, kept })
 }

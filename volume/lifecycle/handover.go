@@ -120,7 +120,11 @@ func (p *planner) promote(g group, how promotion) {
 			gone := slices.Contains(r.Stopped, peer) && peer != r.Primary()
 			next.InSync = with(next.InSync, peer, slices.Contains(copies, peer) && !gone)
 		}
-		if records[i] = r.Promoted(next); i > 0 {
+		before := *r
+		if former := p.formerHistory(r); len(former) > 0 {
+			before.History = former
+		}
+		if records[i] = before.Promoted(next); i > 0 {
 			joint[r.Name] = next
 		}
 		if len(g) > 1 || how.sources != nil {

@@ -37,6 +37,9 @@ type Kept struct {
 	// Age counts only the time in which the peer has run, so no clock that is wrong ends it. Life < 0: it has no end.
 	Age  time.Duration `json:"age"`
 	Life time.Duration `json:"life"`
+	// History has the epochs of a deleted volume, up to that of this data. A restore continues it, so that other peers
+	// recognize their older replicas as ancestors.
+	History []Epoch `json:"history,omitempty"`
 }
 
 // about is what is to be noted of a volume. What its claim said holds after the claim is gone.
@@ -52,9 +55,20 @@ func (p *planner) about(r *Record) About {
 // remember notes beside a volume's data what it is. Data that was kept belongs to the volume again.
 func (p *planner) remember(r *Record) {
 	l := p.Local[r.Name]
+	if len(p.formerHistory(r)) > 0 {
+		return // the note would erase that history before the record has it
+	}
 	if about := p.about(r); p.Synced && !r.Ending && l.exists() && (l.About != about || l.Kept != nil) {
 		p.do(Action{Kind: Note, Volumes: []string{r.Name}, About: about})
 	}
+}
+
+// formerHistory returns the epochs that a restored volume had before its deletion, if this peer has yet to record them.
+func (p *planner) formerHistory(r *Record) []Epoch {
+	if l := p.Local[r.Name]; l.Kept != nil && r.Made && r.Primary() == p.Self && p.role(r) == ahead {
+		return l.Kept.History
+	}
+	return nil
 }
 
 // end keeps what this peer has of a volume that is being deleted. Then the primary lets the record go.
@@ -67,6 +81,9 @@ func (p *planner) end(r *Record) {
 			kept = &Kept{Reason: Retained, Life: -1}
 		} else if r.Local && l.Pool != "" && r.Primary() != p.Self { // its disk was moved here, and the claim seemed lost
 			kept = &Kept{Reason: Orphaned, Life: -1}
+		}
+		if r.Descends(l.Head) {
+			kept.History = slices.DeleteFunc(slices.Clone(r.History), func(e Epoch) bool { return e.Number > l.Head.Epoch })
 		}
 		p.do(Action{Kind: Note, Volumes: []string{r.Name}, About: about, Kept: kept})
 	case r.Primary() == p.Self && (r.Local || !p.Broken):
