@@ -99,7 +99,8 @@ func (r *replacer) reconcile(ctx context.Context, pods []*corev1.Pod, volumes []
 		time.AfterFunc(time.Until(next), wake)
 	}
 	pods = withoutOverdue(pods, overdue)
-	evicted, s := stranded(pods, peers, r.once), r.steward(ctx, pods, volumes, peers)
+	users := t.undeleted(pods, time.Now())
+	evicted, s := stranded(users, peers, r.once), r.steward(ctx, users, volumes, peers)
 	for pod, reprieve := range overdue {
 		if node := pod.Spec.NodeName; reprieve == untilFenced && peers[node].Dead {
 			evicted[node] = append(evicted[node], pod)
@@ -132,7 +133,7 @@ func (r *replacer) reconcile(ctx context.Context, pods []*corev1.Pod, volumes []
 	}
 	errs = append(errs, r.redirect(ctx, pods, s.view.Records), r.failLostJobPods(ctx, pods, peers))
 	if len(s.view.Records) > 0 && (work || len(fenced) > 0) {
-		errs = append(errs, r.failOver(ctx, pods, peers, fenced, func(next lifecycle.Record) (left []*corev1.Pod) {
+		errs = append(errs, r.failOver(ctx, users, peers, fenced, func(next lifecycle.Record) (left []*corev1.Pod) {
 			for pod := range overdue {
 				if node := pod.Spec.NodeName; fenced[node] && next.Primary() != node && t.uses(pod, next.Name) {
 					left = append(left, pod)

@@ -156,12 +156,45 @@ func (t triage) overdue(now time.Time) (pods map[*corev1.Pod]reprieve, next time
 	return pods, next
 }
 
-// VolumePods are [volume.PodsOf] as the leader sees them: without those that hold up no failover any more.
+// holdsVolumes reports whether a deleted pod still keeps its replicated volumes on an unreachable peer. It does for as
+// long as it would have without the deletion: a failover loses the last writes, so deleting a pod must not cause one.
+func (t triage) holdsVolumes(pod *corev1.Pod, now time.Time) bool {
+	if pod.DeletionTimestamp == nil || pod.Status.Phase != corev1.PodRunning || disrupted(pod) {
+		return false
+	}
+	i := slices.IndexFunc(t.nodes, func(n *corev1.Node) bool {
+		return n.Name == pod.Spec.NodeName && slices.ContainsFunc(n.Spec.Taints, unreachable)
+	})
+	if volumes, held := t.inherited(pod); i < 0 || !held || !slices.ContainsFunc(volumes, isReplicated) {
+		return false
+	}
+	if at, ever := evictedAt(pod, t.nodes[i]); !ever || now.Before(at) {
+		return true
+	}
+	return !slices.ContainsFunc(t.sharing(pod), func(user *corev1.Pod) bool {
+		return t.movable(user) || user.Spec.NodeName != "" && user.Spec.NodeName != pod.Spec.NodeName
+	})
+}
+
+// undeleted returns the pods, with a copy that is not being deleted in place of each that [triage.holdsVolumes].
+func (t triage) undeleted(pods []*corev1.Pod, now time.Time) []*corev1.Pod {
+	pods = slices.Clone(pods)
+	for i, pod := range pods {
+		if t.holdsVolumes(pod, now) {
+			pods[i] = new(*pod)
+			pods[i].DeletionTimestamp = nil
+		}
+	}
+	return pods
+}
+
+// VolumePods are [volume.PodsOf] as the leader sees them: only those that hold up a failover.
 func VolumePods(pods []*corev1.Pod, nodes []*corev1.Node, claims corelisters.PersistentVolumeClaimLister,
 	volumes corelisters.PersistentVolumeLister,
 ) []lifecycle.Pod {
-	overdue, _ := triage{nodes: nodes, pods: pods, claims: claims, volumes: volumes}.overdue(time.Now())
-	return volume.PodsOf(withoutOverdue(pods, overdue), claims, volumes)
+	t, now := triage{nodes: nodes, pods: pods, claims: claims, volumes: volumes}, time.Now()
+	overdue, _ := t.overdue(now)
+	return volume.PodsOf(t.undeleted(withoutOverdue(pods, overdue), now), claims, volumes)
 }
 
 func withoutOverdue(pods []*corev1.Pod, overdue map[*corev1.Pod]reprieve) []*corev1.Pod {

@@ -42,6 +42,10 @@ func cutOffWith(lost time.Time, pods ...string) triage {
 				pod.Spec.Affinity.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution = []corev1.PodAffinityTerm{term}
 			case "pending":
 				pod.Status.Phase = corev1.PodPending
+			case "deleted":
+				pod.DeletionTimestamp = new(metav1.Now())
+			case "patient":
+				pod.Spec.Tolerations[0].TolerationSeconds = nil
 			case "waits":
 				claim.Annotations = map[string]string{volume.FailoverAnnotation: volume.FailoverWait}
 			case "unclaimed":
@@ -96,6 +100,24 @@ func TestAPodHoldsItsVolumeWhileItsTolerationLasts(t *testing.T) {
 	}
 	if pods, next = site.overdue(next); len(pods) != 1 || pods[site.pods[0]] != untilPromoted || !next.IsZero() {
 		t.Errorf("%d are overdue, and the next at %s", len(pods), next)
+	}
+}
+
+func TestDeletingAPodCausesNoFailover(t *testing.T) {
+	for pods, want := range map[string]bool{ // of the first
+		"ReplicaSet deleted a@h1":                                        false,
+		"ReplicaSet deleted patient a@h1":                                true,
+		"ReplicaSet deleted pinned a@h1":                                 true,
+		"ReplicaSet deleted pinned pending a@h1":                         false,
+		"ReplicaSet deleted pinned a@h1 unclaimed":                       false,
+		"ReplicaSet deleted pinned a@h2":                                 false,
+		"ReplicaSet deleted pinned a@h1, ReplicaSet pinned pending a@h1": true,
+		"ReplicaSet deleted pinned a@h1, ReplicaSet pending a@h1":        false,
+	} {
+		site := cutOffWith(time.Now().Add(-time.Minute), strings.Split(pods, ", ")...)
+		if got := site.holdsVolumes(site.pods[0], time.Now()); got != want {
+			t.Errorf("%s: holds its volume: %t, want %t", pods, got, want)
+		}
 	}
 }
 

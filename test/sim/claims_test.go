@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,5 +69,28 @@ func TestADeletedClaimComesBack(t *testing.T) {
 		s.AwaitWrite(notes, time.Minute) // it fails if a write is missing
 		s.AwaitProtected()
 		s.AwaitHealthy()
+	})
+}
+
+// A service that can run on only one peer is taken down while that peer is off. Its volume waits, and loses nothing.
+func TestDeletingAPodLosesNoWrites(t *testing.T) {
+	Run(t, 3, func(s *Site) {
+		primary, user := s.Peers[1], s.Peers[0]
+		pinned := strings.Replace(Service(notes, 1), "      volumes:",
+			"      nodeSelector: {kubernetes.io/hostname: "+primary.Name+"}\n      volumes:", 1)
+		s.Must(user.Apply(notes, pinned))
+		s.AwaitWrite(notes, time.Minute)
+		time.Sleep(45 * time.Second) // for a replica that is in sync, and writes that it lacks
+		primary.CutPower()
+		time.Sleep(time.Minute)
+		s.Must(user.verb("delete deployment notes", func(ctx context.Context, c *Client) error {
+			return c.Kube.AppsV1().Deployments(namespace).Delete(ctx, notes, metav1.DeleteOptions{})
+		}))
+		time.Sleep(time.Minute)
+		user.CheckStatus()
+		primary.Start()
+		s.Must(user.Apply(notes, pinned))
+		s.AwaitWrite(notes, 2*time.Minute)
+		s.Must(is(s.Lost(notes), 0))
 	})
 }

@@ -115,13 +115,6 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 		return Risk{What: "has lost a copy: " + what, Do: "bring " + name + " back; else another peer gets it within ten minutes"}
 	}
 	why := ""
-	if pod := p.remaining(g); member && !primary.Alive && !g.any((*Record).manual) && pod != "" && left == 0 {
-		do = "bring " + name + " back. If another peer suits the pod, delete it to fail over before its tolerations " +
-			"expire"
-		if !g.synchronous() || !slices.ContainsFunc(g.copies(), g.inSync) {
-			do += ", without the last writes"
-		}
-	}
 	if member && (!primary.Alive && left == 0 || g.any((*Record).manual)) {
 		why = p.stays(g)
 	}
