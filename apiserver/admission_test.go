@@ -48,7 +48,22 @@ func TestAdmissionPlugins(t *testing.T) {
 		change(p)
 		return api.CoreV1().Pods("default").Create(ctx, p, metav1.CreateOptions{})
 	}
+	refusesClaim := func(spec corev1.PersistentVolumeClaimSpec, field string) bool {
+		spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+		spec.Resources.Requests = corev1.ResourceList{"storage": resource.MustParse("1Gi")}
+		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "clone"}, Spec: spec}
+		_, err := api.CoreV1().PersistentVolumeClaims("default").Create(ctx, claim, metav1.CreateOptions{DryRun: []string{"All"}})
+		return apierrors.IsForbidden(err) && strings.Contains(err.Error(), field)
+	}
 	for name, holds := range map[string]func() bool{
+		"DataSource refuses a source in another namespace": func() bool {
+			source := &corev1.TypedObjectReference{Kind: "PersistentVolumeClaim", Name: "data", Namespace: new("shop")}
+			return refusesClaim(corev1.PersistentVolumeClaimSpec{DataSourceRef: source}, "dataSourceRef.namespace")
+		},
+		"DataSource refuses a snapshot without its apiGroup": func() bool {
+			source := &corev1.TypedLocalObjectReference{Kind: "VolumeSnapshot", Name: "monday"}
+			return refusesClaim(corev1.PersistentVolumeClaimSpec{DataSource: source}, "apiGroup")
+		},
 		"LimitRanger sets requests": func() bool {
 			p, err := pod(func(*corev1.Pod) {})
 			return err == nil && p.Spec.Containers[0].Resources.Requests.Memory().String() == "5Mi"
