@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -98,11 +97,8 @@ func (p *provisioner) giveBack(ctx context.Context, claim *corev1.PersistentVolu
 	data, bound := kept.Items[i], claim.DeepCopy()
 	bound.Spec.VolumeName = data.Name
 	pv := volume.Found{Name: data.Name, Peer: data.Peers[0], Snapshot: data.Snapshot, Local: data.Kind == volume.KindLocal,
-		Pool: cmp.Or(data.Pool, volume.DefaultPool)}.Volume(bound, class)
+		Size: data.Size, Pool: cmp.Or(data.Pool, volume.DefaultPool)}.Volume(bound, class)
 	pv.Spec.PersistentVolumeReclaimPolicy = empty.Spec.PersistentVolumeReclaimPolicy
-	if data.Size > pv.Spec.Capacity.Storage().Value() { // it had grown
-		pv.Spec.Capacity[corev1.ResourceStorage] = *resource.NewQuantity(data.Size, resource.BinarySI)
-	}
 	if _, err = p.client.CoreV1().PersistentVolumes().Create(ctx, pv, metav1.CreateOptions{}); err == nil {
 		p.events.Eventf(claim, corev1.EventTypeNormal, "DataReturned",
 			"An update had deleted the claim. Its data was restored from what %s had kept as %s", data.Peers[0], data.ID)

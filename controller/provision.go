@@ -141,10 +141,8 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 	if done, err := p.setAttributes(ctx, claim, pv); !done {
 		return err
 	}
-	if origin == nil && claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst {
-		volume.AwaitImport(pv)
-	} else if origin == nil {
-		if given, err := p.giveBack(ctx, claim, class, pv); given || err != nil {
+	if origin == nil {
+		if empty, err := p.startEmpty(ctx, claim, class, pv); !empty || err != nil {
 			return err
 		}
 	}
@@ -162,6 +160,24 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 			"Many pods can use the volume, on one machine at a time: they are placed together, and move together")
 	}
 	return nil
+}
+
+// startEmpty reports whether a claim without a data source gets the new volume pv. If not, the claim has got its former
+// data, or waits for it.
+func (p *provisioner) startEmpty(ctx context.Context, claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass,
+	pv *corev1.PersistentVolume) (bool, error) {
+	if claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst {
+		volume.AwaitImport(pv)
+	} else if given, err := p.giveBack(ctx, claim, class, pv); given || err != nil {
+		return false, err
+	}
+	err := p.checkEmpty(ctx, claim)
+	if refused := new(refusal); errors.As(err, &refused) {
+		p.refuse(claim, err)
+		p.retry.Reset(tick) // kept data is not watched
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // setAttributes gives a new volume the claim's VolumeAttributesClass, if it names one; or refuses the claim for now.

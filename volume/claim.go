@@ -23,6 +23,8 @@ const (
 	MaxLagAnnotation = "rookery.io/max-lag"
 	// KeepDeletedAnnotation of a claim is for how long its data is kept after it was deleted.
 	KeepDeletedAnnotation = "rookery.io/keep-deleted"
+	// KeptAnnotation of a claim names the retained data that a restore has created the claim for.
+	KeptAnnotation = "rookery.io/kept"
 )
 
 // ClaimOf is the claim that a PersistentVolume names; nil: there is none.

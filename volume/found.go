@@ -57,6 +57,9 @@ func (f Found) Volume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageC
 	}
 	pv := newVolume(claim.Spec.VolumeName, claim, *claim.Spec.StorageClassName, reclaim)
 	pv.Annotations[MadeAnnotation] = "true"
+	if f.Size > pv.Spec.Capacity.Storage().Value() { // the deleted claim had grown
+		pv.Spec.Capacity[v1.ResourceStorage] = *resource.NewQuantity(f.Size, resource.BinarySI)
+	}
 	pool := cmp.Or(f.Pool, PoolFor(claim, class, nil))
 	if f.Local {
 		pv.Spec.NodeAffinity = only(f.Peer)

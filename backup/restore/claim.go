@@ -237,7 +237,7 @@ func (p *planner) withoutFiles(s *Step, why string) error {
 	}
 	s.Note = "EMPTY: its files are not in the backup"
 	remove(s.object, []string{"spec"}, "dataSource", "dataSourceRef")
-	remove(s.object, []string{"metadata", "annotations"}, volume.ImportAnnotation) // or no pod would get it
+	remove(s.object, []string{"metadata", "annotations"}, volume.ImportAnnotation, volume.KeptAnnotation) // or no pod would get it
 	return nil
 }
 

@@ -145,6 +145,20 @@ func TestRestore(t *testing.T) {
 	}
 }
 
+func TestRestoreIntoAClaimThatWaits(t *testing.T) {
+	s := newSite(t, "")
+	waiting := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "gone"}}
+	waiting.Spec.StorageClassName = new(volume.KindReplicated)
+	r := &Restore{API: s, Peers: s, Out: &strings.Builder{}}
+	items := []inventory.Kept{data("shop/gone", lifecycle.Deleted, 1)}
+	if err := errors.Join(s.Tracker().Add(waiting), r.Plan(t.Context(), items, "", ""), r.Run(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Join(s.events, ", "); got != "create kept for shop/gone on h2" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestRestoreThatDoesNotHappenIsWithdrawn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, "StatefulSet")

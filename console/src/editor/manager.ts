@@ -33,7 +33,7 @@ export function managerOf(
       what: "the Source", name: source, href: whole ? linkTo({ kind: "Source", namespace: home, name: source }) : "#/sources",
       consequence:
         "The Source sets back the fields that its files have. Change the files, or put the Source on hold first.",
-      returns: "The Source creates it again at its next check, and a deleted volume comes back empty. Remove it from the files instead.",
+      returns: "The Source creates it again at its next check, and a deleted volume then waits for a restore. Remove it from the files instead.",
     };
   }
   const release = annotations["meta.helm.sh/release-name"];

@@ -21,12 +21,15 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
-// keptAnnotation of a claim names the data that it was created for.
-const keptAnnotation = "rookery.io/kept"
-
 // createdFor tells whether an earlier try has created a claim, or the claim lacks only its PersistentVolume.
 func createdFor(claim *v1.PersistentVolumeClaim, data inventory.Kept) bool {
-	return claim.Annotations[keptAnnotation] == data.Name || claim.Spec.VolumeName == data.Name
+	return claim.Annotations[volume.KeptAnnotation] == data.Name || claim.Spec.VolumeName == data.Name
+}
+
+// waitsFor reports whether a claim has no volume yet, and has the name of the claim whose retained data this is.
+func waitsFor(claim *v1.PersistentVolumeClaim, data inventory.Kept) bool {
+	return data.ID != "" && data.Claim == claim.Namespace+"/"+claim.Name &&
+		claim.Spec.VolumeName == "" && claim.Spec.StorageClassName != nil && claim.DeletionTimestamp == nil
 }
 
 // clones tells whether the data stays when a new claim gets it. Who looks at data under another name may want to go back
@@ -90,7 +93,7 @@ func (r Restorer) createClaim(ctx context.Context, item Item, found volume.Found
 	if err != nil {
 		return nil, err
 	}
-	if metav1.SetMetaDataAnnotation(&claim.ObjectMeta, keptAnnotation, found.Name); item.From.Claim != item.Claim {
+	if metav1.SetMetaDataAnnotation(&claim.ObjectMeta, volume.KeptAnnotation, found.Name); item.From.Claim != item.Claim {
 		claim.Labels = nil // they are those of another claim, by which its owner finds it
 	}
 	if item.From.Kind == KindSnapshot && item.From.Size == 0 {
@@ -116,6 +119,9 @@ func (r Restorer) createClaim(ctx context.Context, item Item, found volume.Found
 	switch {
 	case apierrors.IsNotFound(err):
 		return core.PersistentVolumeClaims(namespace).Create(ctx, claim, metav1.CreateOptions{})
+	case err == nil && waitsFor(there, item.From):
+		there.Spec.VolumeName = claim.Spec.VolumeName
+		return core.PersistentVolumeClaims(namespace).Update(ctx, there, metav1.UpdateOptions{})
 	case err == nil && (!createdFor(there, item.From) || there.Spec.VolumeName == "" || there.Spec.StorageClassName == nil):
 		return nil, errors.New("a claim of that name was created meanwhile, and is left as it is: run the command again")
 	}

@@ -164,6 +164,7 @@ func (r Restorer) Add(ctx context.Context, p *Plan, data inventory.Kept, as stri
 		}
 	case unread != nil:
 		err = unread
+	case waitsFor(claim, data):
 	case as != "":
 		err = fmt.Errorf("there is a claim %s already: choose another name", item.Shown())
 	case claim.DeletionTimestamp != nil:
