@@ -154,6 +154,9 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 	if err := u.checkConsoleEdits(); err != nil {
 		return nil, err
 	}
+	if err := u.checkVolumeNames(ctx); err != nil {
+		return nil, err
+	}
 	if o.oneOff == "" {
 		u.selectSplit()
 	}

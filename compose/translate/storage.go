@@ -19,9 +19,7 @@ type mounting struct {
 	// trees are the directories that relative bind mounts are in, parents first.
 	trees []*tree
 	// made are the names of the claims, ConfigMaps and Secrets that the plan has.
-	made map[string]bool
-	// toldOfNames: the note about volumes with a name of their own has been made.
-	toldOfNames bool
+	made        map[string]bool
 	synchronies []synchronyWish
 }
 

@@ -87,14 +87,8 @@ func (m *mounting) namedClaim(config types.VolumeConfig) string {
 }
 
 func (m *mounting) addNamedClaim(key, name string, config types.VolumeConfig, wishes claimExtension) {
-	claim := m.addClaim(key, name, compose.NamedClaim, config.Name, wishes)
-	if claim == nil {
-		return
-	}
-	keepLabels(claim, config.Labels)
-	if m.site.Claims[name] == nil && !strings.HasPrefix(config.Name, m.project.Name+"_") && !m.toldOfNames {
-		m.toldOfNames = true
-		m.note(key+".name", "volumes belong to their project: another one that names %s gets its own", config.Name)
+	if claim := m.addClaim(key, name, compose.NamedClaim, config.Name, wishes); claim != nil {
+		keepLabels(claim, config.Labels)
 	}
 }
 
