@@ -221,7 +221,8 @@ func (n *numbering) delete(ctx context.Context, pods namespacedPods, name string
 	all := n.replicasOf(pods.namespace, set.UID)
 	surplus := all[min(len(all), int(*set.Spec.Replicas)):]
 	isChosen := func(r replica.Replica) bool { return r.Pod.UID == chosen.UID }
-	alike := deployment.Annotations[replica.ClaimsAnnotation]+deployment.Annotations[replica.InitAnnotation] == ""
+	notes := deployment.Annotations
+	alike := notes[replica.ClaimsAnnotation]+notes[replica.InitAnnotation]+notes[replica.FirstAnnotation] == ""
 	if alike && (chosen.Status.Phase != corev1.PodRunning || slices.ContainsFunc(all, isPending)) ||
 		slices.ContainsFunc(surplus, isChosen) || slices.ContainsFunc(all, choosesItself) {
 		surplus = []replica.Replica{{Pod: chosen, Number: replica.Number(chosen)}}

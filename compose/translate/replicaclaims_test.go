@@ -41,6 +41,19 @@ func TestReplicasShareNoClaimOfAnAnonymousVolume(t *testing.T) {
 	}
 }
 
+// `rookery scale` and autoscalers change only the number of replicas.
+func TestAReplicaThatIsAddedLaterSharesNoAnonymousVolume(t *testing.T) {
+	o := translated(t, "services: {web: {image: x, volumes: [/data]}}")
+	web := objectOf[*appsv1.Deployment](o, "web")
+	for _, tt := range []struct{ replicas, number, claims int }{{2, 1, 1}, {2, 2, 0}, {1, 2, 1}} {
+		web.Spec.Replicas = new(int32(tt.replicas))
+		pod := &v1.Pod{Spec: *web.Spec.Template.Spec.DeepCopy()}
+		if err := replica.Become(pod, web, tt.number); err != nil || len(claimref.All(pod, "")) != tt.claims {
+			t.Errorf("%+v: got the claims %v, %v", tt, claimref.All(pod, ""), err)
+		}
+	}
+}
+
 func TestReplicasThatOverlapOnTwoPeersGetNoClaims(t *testing.T) {
 	for keys, path := range map[string]string{
 		"deploy: {update_config: {order: start-first}, placement: {max_replicas_per_node: 1}}": "deploy.update_config.order",

@@ -53,6 +53,8 @@ type pod struct {
 	rules []nodeRule
 	// staying are the keys of its folders that are not replicated.
 	staying []string
+	// unshared are the anonymous volumes of a single replica, which replicas that are added later must not get.
+	unshared []string
 }
 
 // service becomes one container.

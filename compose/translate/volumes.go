@@ -146,6 +146,8 @@ func (m *mounting) mountAnonymous(u user, all []user) {
 	}
 	if m.addAnonymousClaim(u, name); own && u.pod.isScaled() {
 		u.pod.list(replica.FirstAnnotation, inPod)
+	} else if own {
+		u.pod.unshared = append(u.pod.unshared, inPod)
 	}
 	u.fillFromImage(m.attachClaim(u, inPod, name, m.subPath(u)))
 }

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -47,6 +48,9 @@ func (t *translation) workload(p *pod) runtime.Object {
 			Replicas: new(p.replicas), Selector: selector, Template: p.template,
 		}}
 		t.setStrategy(p, d)
+		for _, volume := range p.unshared { // for `rookery scale` and autoscalers; it does not affect the strategy
+			p.list(replica.FirstAnnotation, volume)
+		}
 		return d
 	}
 }

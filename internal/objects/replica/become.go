@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -43,7 +44,7 @@ func Become(pod *v1.Pod, workload metav1.Object, number int) error {
 	if number == 1 {
 		return nil
 	}
-	if volumes, differs := workload.GetAnnotations()[FirstAnnotation]; differs {
+	if volumes, differs := workload.GetAnnotations()[FirstAnnotation]; differs && !isSingle(workload) {
 		if name := pod.Spec.Hostname; name == workload.GetName() {
 			pod.Spec.Hostname = name[:min(len(name), 50)] + "-" + strconv.Itoa(number)
 		}
@@ -54,6 +55,13 @@ func Become(pod *v1.Pod, workload metav1.Object, number int) error {
 		}
 	}
 	return leaveOutInit(pod, strings.Fields(workload.GetAnnotations()[InitAnnotation]))
+}
+
+// isSingle reports whether a workload is a Deployment with one replica. That replica gets the template's volumes,
+// whatever its number is.
+func isSingle(workload metav1.Object) bool {
+	d, is := workload.(*appsv1.Deployment)
+	return is && d.Spec.Replicas != nil && *d.Spec.Replicas <= 1
 }
 
 // leaveOutInit takes these init containers from a pod, with their options.
