@@ -176,6 +176,7 @@ func New(cfg Config) (admission.Interface, error) {
 		borrowedClaimsName,
 		podSharesName,
 		newSharesName,
+		confinementName,
 		validatingpolicy.PluginName,
 		validatingwebhook.PluginName,
 		resourcequota.PluginName,
@@ -208,6 +209,7 @@ func ownPlugins(cfg Config) map[string]admission.Interface {
 	return map[string]admission.Interface{
 		annotationWarningsName: annotationWarnings{writes(), cfg.ValueProblem},
 		borrowedClaimsName:     borrowedClaims{creates(), cfg.Client},
+		confinementName:        newConfineUsers(cfg),
 		holdersName:            newHolders(cfg),
 		imagePinsName:          &imagePins{creates(), cfg.ImagePins},
 		ingressWarningsName:    &ingressWarnings{Handler: writes(), problems: cfg.IngressProblems},

@@ -164,8 +164,12 @@ func (h held) refuseAddresses(addrs map[netip.Addr]bool) error {
 		case len(of) > 0:
 			return fmt.Errorf("%s is the address of a Service or pod of the namespace %s: take it out of externalIPs; or %s",
 				a, of[0], sharing.Cure(of[0], h.namespace))
-		case ofCluster && !h.administrator && !h.shared[metav1.NamespaceSystem]:
+		case h.administrator || h.shared[metav1.NamespaceSystem]:
+		case ofCluster:
 			return fmt.Errorf("%s is a peer's address or the site's, or in the network of pods or Services: "+
+				"use the type LoadBalancer or NodePort; or %s", a, sharing.Cure(metav1.NamespaceSystem, h.namespace))
+		default: // CVE-2020-8554
+			return fmt.Errorf("with %s in externalIPs, the Service would receive what all pods send to that address: "+
 				"use the type LoadBalancer or NodePort; or %s", a, sharing.Cure(metav1.NamespaceSystem, h.namespace))
 		}
 	}

@@ -91,7 +91,11 @@ func TestExternalAddressesStayWithTheirHolder(t *testing.T) {
 		{"", "other", "192.0.2.53:53", "", shop},
 		{"", "friend", "192.0.2.53:53", "", ""},
 		{"", "other", "198.51.100.1:80", "", port},
-		{"", "other", "198.51.100.1:81", "", ""},
+		{"", "other", "198.51.100.1:81", "", system},
+		{"", "other", "203.0.113.53:53", "", system}, // it would capture what pods send there
+		{"", "other", "203.0.113.53:54", "203.0.113.53:53", ""},
+		{"", "edge", "203.0.113.53:53", "", ""},
+		{"admin", "other", "203.0.113.53:53", "", ""},
 		{"", "other", "192.0.2.1:22", "", system},
 		{"", "other", "192.0.2.1:22", "192.0.2.1:8080", system},
 		{"", "edge", "192.0.2.1:8080", "", ""},

@@ -39,7 +39,7 @@ func (p newShares) Validate(ctx context.Context, a admission.Attributes, _ admis
 	namespace, err := p.client.CoreV1().Namespaces().Get(ctx, a.GetNamespace(), metav1.GetOptions{})
 	if err != nil {
 		return fmt.Errorf("read the Pod Security level of namespace %s: %w", a.GetNamespace(), err)
-	} else if !confinement.Enforced(namespace) {
+	} else if confinement.Opened(namespace.Labels) {
 		return nil
 	}
 	workloads, err := confinement.Workloads(ctx, p.client, namespace.Name)
@@ -53,7 +53,7 @@ func (p newShares) Validate(ctx context.Context, a admission.Attributes, _ admis
 		has := func(w confinement.Workload) bool { return slices.ContainsFunc(w.Template.Spec.Volumes, same) }
 		if !slices.ContainsFunc(workloads, has) {
 			return admission.NewForbidden(a, fmt.Errorf("volume %q: only an administrator may add an NFS or SMB share "+
-				"to a namespace that enforces Pod Security: use a claim, or ask one to deploy this once", share.Name))
+				"to a confined namespace: use a claim, or ask one to deploy this once", share.Name))
 		}
 	}
 	return nil

@@ -23,6 +23,8 @@ import (
 	"github.com/rundigitalplatform/rookery/compose/translate"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/render"
+	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/published"
 )
 
@@ -58,15 +60,21 @@ func (a *Applier) Needs(ctx context.Context, contents *render.Contents) (Needs, 
 	if err != nil {
 		return Needs{}, err
 	}
-	ports, err := p.portsToAllow(ctx, objects)
-	needs := Needs{Namespaces: otherNamespaces(objects, p.source.Target()), Ports: ports, Site: beyond}
+	target, err := p.targetNamespace(ctx)
+	if err != nil {
+		return Needs{}, err
+	}
+	if target.Labels[podoptions.EnforceLabel] == "" { // a level holds for every Source alike
+		beyond = append(beyond, beyondBaseline(objects)...)
+	}
+	needs := Needs{Namespaces: otherNamespaces(objects, p.source.Target()), Ports: portsToAllow(target, objects), Site: beyond}
 	for _, f := range copies {
 		name := filepath.Base(f.Source)
 		if needs.Site = append(needs.Site, "copying "+name+" into a volume"); !f.ReadOnly {
 			needs.Copied = append(needs.Copied, name)
 		}
 	}
-	return needs, err
+	return needs, nil
 }
 
 // translated returns the objects of the Compose projects, and the copies of files into new volumes.
@@ -121,7 +129,30 @@ func (p *pass) beyondAdmin(ctx context.Context, objects []*object) (names []stri
 	return names, nil
 }
 
-func (p *pass) portsToAllow(ctx context.Context, objects []*object) (published.Allowance, error) {
+// beyondBaseline names the objects whose pods need control of their machine, which a confined Source cannot give.
+func beyondBaseline(objects []*object) (names []string) {
+	for _, o := range filter(objects, func(o *object) bool { return podTemplateOf(o) != nil }) {
+		if template, err := typed[corev1.PodTemplateSpec](podTemplateOf(o)); err == nil {
+			if needs, _ := confinement.BeyondBaseline(template); len(needs) > 0 { // with an error it has none
+				names = append(names, fmt.Sprintf("%s with %s", itemOf(o), strings.Join(needs, ", ")))
+			}
+		}
+	}
+	return names
+}
+
+// targetNamespace is empty if the namespace does not exist, or the user may not read it.
+func (p *pass) targetNamespace(ctx context.Context) (*corev1.Namespace, error) {
+	namespace, err := p.api.CoreV1().Namespaces().Get(ctx, p.source.Target(), metav1.GetOptions{})
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+		return &corev1.Namespace{}, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("read the namespace %s: %w", p.source.Target(), err)
+	}
+	return namespace, nil
+}
+
+func portsToAllow(namespace *corev1.Namespace, objects []*object) published.Allowance {
 	var all []published.Port
 	for _, o := range filter(objects, func(o *object) bool { return kindOf(o) == kindService }) {
 		if service, err := typed[corev1.Service](o.Object); err == nil {
@@ -129,14 +160,8 @@ func (p *pass) portsToAllow(ctx context.Context, objects []*object) (published.A
 			all = append(all, ports...)
 		}
 	}
-	var allowed published.Allowance
-	namespace, err := p.api.CoreV1().Namespaces().Get(ctx, p.source.Target(), metav1.GetOptions{})
-	if err == nil {
-		allowed, _ = published.ParseAllowance(namespace.Annotations[published.AllowAnnotation]) // likewise
-	} else if !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) {
-		return nil, fmt.Errorf("read the namespace %s: %w", p.source.Target(), err)
-	}
-	return allowed.Lacks(all), nil
+	allowed, _ := published.ParseAllowance(namespace.Annotations[published.AllowAnnotation]) // likewise
+	return allowed.Lacks(all)
 }
 
 // lacksPorts tells whether a refusal is of ports that the namespace is not allowed.

@@ -27,20 +27,26 @@ func isWorkload(item delivery.Item) bool {
 		groupKind(item).String())
 }
 
-// podSpecOf is nil for a kind that makes no pods.
-func podSpecOf(o *object) map[string]any {
+// podTemplateOf is nil for a kind that makes no pods.
+func podTemplateOf(o *object) map[string]any {
 	var path []string
 	switch kindOf(o) {
 	case kindPod:
-		path = []string{"spec"}
+		return o.Object
 	case kindCronJob:
-		path = []string{"spec", "jobTemplate", "spec", "template", "spec"}
+		path = []string{"spec", "jobTemplate", "spec", "template"}
 	case kindDeployment, kindStatefulSet, kindDaemonSet, kindJob, "ReplicaSet.apps", "ReplicationController":
-		path = []string{"spec", "template", "spec"}
+		path = []string{"spec", "template"}
 	default:
 		return nil
 	}
-	spec, _ := field(o, path...).(map[string]any)
+	template, _ := field(o, path...).(map[string]any)
+	return template
+}
+
+// podSpecOf is nil for a kind that makes no pods.
+func podSpecOf(o *object) map[string]any {
+	spec, _ := podTemplateOf(o)["spec"].(map[string]any)
 	return spec
 }
 

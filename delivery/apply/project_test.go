@@ -84,6 +84,7 @@ func TestASourceIsToldAllThatItNeedsAtOnce(t *testing.T) {
 		{"blog", "data/seed", "1", "do not cover copying data into a volume: mount it with :ro"},
 		{"blog", "data/.gitkeep", "", "the files publish 8090/tcp"},
 		{"blog", "q.yaml", "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}}", "do not cover ResourceQuota blog/q"},
+		{"blog", "p.yaml", "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {hostPID: true}}", "Pod blog/p with host namespaces"},
 	} {
 		s.source.Namespace, s.source.Spec.TargetNamespace = c.namespace, ""
 		contents := s.rendered(map[string]string{"compose.yaml": blog, c.file: c.text})

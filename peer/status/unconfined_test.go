@@ -15,8 +15,8 @@ func TestUnconfinedUsersAreNamed(t *testing.T) {
 		level, role, user, others, says string
 		warns                           bool
 	}{
-		{"", "edit", "local:bob", "", "`rookery users grant bob --role edit -n shop`", true},
-		{"", "edit", "jane", "", `user "jane" become root`, false},
+		{"", "edit", "local:bob", "", "pod/agent needs host namespaces", true},
+		{"", "edit", "jane", "", `user "jane" become root`, true},
 		{"privileged", "edit", "local:bob", "", "local:bob", false},
 		{"baseline", "edit", "local:bob", operator, "edit in the whole cluster", false},
 		{"baseline", "edit", "local:bob", "", "", false},
@@ -25,6 +25,7 @@ func TestUnconfinedUsersAreNamed(t *testing.T) {
 		var o Objects
 		if err := yaml.Unmarshal([]byte(`
 namespaces: [{metadata: {name: shop, labels: {pod-security.kubernetes.io/enforce: "`+c.level+`"}}}]
+pods: [{metadata: {namespace: shop, name: agent}, spec: {hostPID: true}}]
 rbac:
   clusterRoles: [{metadata: {name: edit}, rules: [{verbs: [patch], apiGroups: [apps], resources: [deployments]}]}]
   clusterRoleBindings: [`+c.others+`]
@@ -33,7 +34,10 @@ rbac:
 `), &o); err != nil {
 			t.Fatal(err)
 		}
-		found := o.Problems()
+		found := comparison{Objects: o}.unconfined()
+		if o.Pods = nil; c.level == "" && len(comparison{Objects: o}.unconfined()) > 0 {
+			t.Errorf("%+v: named although no pod needs the machine", c)
+		}
 		if (len(found) == 0) != (c.says == "") || len(found) > 0 &&
 			(!strings.Contains(found[0].What+found[0].Do, c.says) || (found[0].Severity == admin.Warning) != c.warns) {
 			t.Errorf("%+v: %+v", c, found)

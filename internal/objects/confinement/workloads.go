@@ -1,14 +1,12 @@
 // Package confinement tells whether the users of a namespace can be kept inside it by the Pod Security level baseline.
 // It changes nothing: peer/internal/users labels namespaces, peer/status names those that are not confined, and
-// admission asks what a namespace's workloads have already.
+// admission asks what a pod needs, and what a namespace's workloads have already.
 package confinement
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -18,11 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/pod-security-admission/api"
-	"k8s.io/pod-security-admission/policy"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
-	"github.com/rundigitalplatform/rookery/internal/objects/hostpath"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -30,6 +25,12 @@ import (
 func Enforced(namespace *corev1.Namespace) bool {
 	level := namespace.Labels[podoptions.EnforceLabel]
 	return level != "" && level != string(api.LevelPrivileged)
+}
+
+// Opened reports whether an administrator has lifted the confinement of the namespace with these labels. A namespace
+// without a level is neither opened nor [Enforced]: only its administrators may exceed the level baseline.
+func Opened(labels map[string]string) bool {
+	return labels[podoptions.EnforceLabel] == string(api.LevelPrivileged)
 }
 
 // Workload is a pod, or what makes pods.
@@ -46,7 +47,7 @@ func Workloads(ctx context.Context, client kubernetes.Interface, namespace strin
 			return fmt.Errorf("list the workloads of namespace %s: %w", namespace, err)
 		}
 		return meta.EachListItem(list, func(obj runtime.Object) error {
-			if w := workloadOf(obj); w.Template != nil {
+			if w := WorkloadOf(obj); w.Template != nil {
 				all = append(all, w)
 			}
 			return nil
@@ -62,7 +63,8 @@ func Workloads(ctx context.Context, client kubernetes.Interface, namespace strin
 	return all, err
 }
 
-func workloadOf(obj runtime.Object) Workload {
+// WorkloadOf returns the workload that an object is; its Template is nil for other kinds.
+func WorkloadOf(obj runtime.Object) Workload {
 	switch o := obj.(type) {
 	case *appsv1.Deployment:
 		return Workload{"deployment", o.Name, &o.Spec.Template, false}
@@ -84,47 +86,4 @@ func workloadOf(obj runtime.Object) Workload {
 		return Workload{"pod", o.Name, &corev1.PodTemplateSpec{ObjectMeta: o.ObjectMeta, Spec: o.Spec}, ended}
 	}
 	return Workload{}
-}
-
-// Needs are what workloads have beyond the level baseline.
-type Needs struct {
-	// Machine has a clause for each way in which they need the machine, naming the first workload that does.
-	Machine []string
-	// RawSockets: they need [podoptions.RawSocketsAnnotation], as Compose services from before the level do.
-	RawSockets bool
-	// TimeZone: they have [hostpath.TimeZoneVolumes], which earlier versions refuse under that level.
-	TimeZone bool
-}
-
-// NeedsOf judges workloads as admission would judge their next pods.
-func NeedsOf(workloads []Workload) (needs Needs, _ error) {
-	checks, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
-	if err != nil {
-		return needs, fmt.Errorf("load the Pod Security Standards: %w", err)
-	}
-	baseline, said := api.LevelVersion{Level: api.LevelBaseline, Version: api.LatestVersion()}, map[string]bool{}
-	for _, w := range workloads {
-		options, err := podoptions.Of(w.Template.Annotations)
-		if err != nil {
-			return needs, fmt.Errorf("read the options of %s/%s: %w", w.Kind, w.Name, err)
-		}
-		beyond := options.WithoutRawSockets().BeyondBaseline()
-		needs.RawSockets = needs.RawSockets || len(options.BeyondBaseline()) > len(beyond)
-		spec, zones := w.Template.Spec, hostpath.TimeZoneVolumes(w.Template.Annotations, &w.Template.Spec)
-		spec.Volumes = slices.DeleteFunc(slices.Clone(spec.Volumes), func(v corev1.Volume) bool { return slices.Contains(zones, v.Name) })
-		needs.TimeZone = needs.TimeZone || len(zones) > 0
-		results := checks.EvaluatePod(baseline, &w.Template.ObjectMeta, &spec)
-		if found := policy.AggregateCheckResults(results); !found.Allowed {
-			beyond = append(beyond, found.ForbiddenDetail())
-		}
-		for _, v := range w.Template.Spec.Volumes {
-			if claim := claimref.Borrowed(&v); claim != "" { // Compose lends nothing to a confined namespace
-				beyond = append(beyond, "the folder of claim "+claim)
-			}
-		}
-		if what := strings.Join(beyond, ", "); what != "" && !w.Past && !said[what] {
-			needs.Machine, said[what] = append(needs.Machine, w.Kind+"/"+w.Name+" needs "+what), true
-		}
-	}
-	return needs, nil
 }
