@@ -46,7 +46,7 @@ func startServer(t *testing.T, address string) string {
 			if err != nil {
 				return 0, err
 			}
-			_, err = io.WriteString(o.Stdout, strings.ToUpper(string(in)))
+			_, err = io.Copy(o.Stdout, io.LimitReader(bytes.NewReader(bytes.ToUpper(in)), int64(len(in)))) // in pieces, as from a pipe
 			return 3, err
 		},
 	})
@@ -121,7 +121,7 @@ func TestSPDYOutputOutlastsTheClientsPings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const size = 8 << 20
+	const size = 16 << 20
 	var out hesitant
 	err = executor.StreamWithContext(t.Context(), remotecommand.StreamOptions{Stdin: bytes.NewReader(make([]byte, size)), Stdout: &out})
 	if out.bytes != size || err == nil || err.Error() != "command terminated with exit code 3" {
