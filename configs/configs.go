@@ -12,3 +12,8 @@ var Unit string
 //
 //go:embed podman-log.conf
 var PodmanLog string
+
+// Logind is a drop-in for logind.conf that delays a shutdown until the pods have stopped.
+//
+//go:embed logind.conf
+var Logind string

@@ -27,6 +27,8 @@ type Machine struct {
 	Joining   bool   // it has the mark of [JoiningSuffix]
 	// PodmanLogs: podman.service writes each request to the journal, and no drop-in of ours was overridden for that.
 	PodmanLogs bool
+	// NoShutdownDelay: it has systemd, but neither the package's nor any other copy of [configs.Logind].
+	NoShutdownDelay bool
 }
 
 // look prints what [parse] reads. It changes nothing.
@@ -45,6 +47,8 @@ command -v rookery >/dev/null && echo "program=$(readlink -f "$(command -v rooke
 if [ -d /run/systemd/system ] && systemctl show --property=Environment podman.service 2>/dev/null | grep -q log-level=info; then
 	systemctl show --property=DropInPaths podman.service | grep -q 10-rookery.conf || echo podmanlogs=yes
 fi
+[ ! -d /run/systemd/system ] || [ -e /usr/lib/systemd/logind.conf.d/zz-rookery.conf ] || [ -e ` + logindDropIn + ` ] ||
+	echo noshutdowndelay=yes
 der() { sed -n '/^-----END/q; /^-----/!p' "$1" | tr -d '\n'; }
 [ ! -e "$pki/peer.crt" ] || { echo peer=yes; echo "certificate=$(der "$pki/peer.crt")"; echo "ca=$(der "$pki/ca.crt")"; }
 ` + markPath + `[ ! -e "$mark" ] || echo joining=yes
@@ -65,7 +69,7 @@ func parse(out string) (Machine, error) {
 		System: found["system"], Arch: arch, Kernel: kernel, Installer: found["installer"], Rookery: found["rookery"], Program: found["program"],
 		Systemd: found["systemd"] != "", Service: found["service"] != "", Podman: found["podman"] != "", Peer: found["peer"] != "",
 		Name: peerName(found["certificate"]), PodmanLogs: found["podmanlogs"] != "",
-		CA: found["ca"], Joining: found["joining"] != "",
+		CA: found["ca"], Joining: found["joining"] != "", NoShutdownDelay: found["noshutdowndelay"] != "",
 	}, nil
 }
 

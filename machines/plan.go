@@ -37,6 +37,9 @@ const config = `config=${ROOKERY_CONFIG:-/etc/rookery/config.yaml}; umask 077; m
 // podmanLog is where [configs.PodmanLog] is on a machine without the package.
 const podmanLog = "/etc/systemd/system/podman.service.d/10-rookery.conf"
 
+// logindDropIn is where [configs.Logind] is on a machine without the package.
+const logindDropIn = "/etc/systemd/logind.conf.d/zz-rookery.conf"
+
 // Add returns what makes a machine a peer; nothing for a member of the wished cluster. Wherever the steps are
 // interrupted, the machine founds no cluster of its own, and those of another Add complete the work.
 func Add(m Machine, o Offer, w Wish) ([]Step, error) {
@@ -115,6 +118,11 @@ func services(m Machine) (steps []Step) {
 	if m.Systemd && (m.PodmanLogs || !m.Podman) {
 		steps = append(steps, Step{Does: "turning off Podman's log of requests", Text: configs.PodmanLog,
 			Script: "umask 022; file=" + podmanLog + "; " + receive("644", "") + "systemctl daemon-reload; systemctl try-restart podman.service"})
+	}
+	if m.NoShutdownDelay {
+		steps = append(steps, Step{Does: "making a shutdown wait for pods", Text: configs.Logind,
+			Script: "umask 022; file=" + logindDropIn + "; " + receive("644", "") +
+				"if systemctl is-active -q systemd-logind; then systemctl kill -s HUP systemd-logind; fi"})
 	}
 	return steps
 }

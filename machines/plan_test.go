@@ -32,6 +32,8 @@ func TestAdd(t *testing.T) {
 			[]string{"making room", "copying rookery-0.2.0-1.aarch64.rpm", "installing it, and what it needs", "checking what it lacks", "joining the cluster"}, ""},
 		{"an attempt that was interrupted", Machine{Arch: "amd64", Podman: true, Rookery: "0.2.0", Systemd: true, PodmanLogs: true}, program, Wish{},
 			[]string{"setting up the service", "turning off Podman's log of requests", "checking what it lacks", "joining the cluster"}, ""},
+		{"logind does not wait", Machine{Podman: true, Rookery: "0.2.0", Systemd: true, Service: true, NoShutdownDelay: true}, program, Wish{},
+			[]string{"making a shutdown wait for pods", "checking what it lacks", "joining the cluster"}, ""},
 		{"32 bits on a 64-bit kernel", Machine{Arch: "arm", Kernel: "arm64", Installer: "apt-get"}, Offer{Version: "1", Packages: []string{"rookery_1_arm64.deb", "rookery_1_armhf.deb"}}, Wish{},
 			[]string{"making room", "copying rookery_1_armhf.deb", "installing it, and what it needs", "checking what it lacks", "joining the cluster"}, ""},
 		{"the program for its kernel", Machine{Arch: "arm", Kernel: "arm64", Podman: true}, Offer{Version: "1", Arch: "arm64"}, Wish{},

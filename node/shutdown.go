@@ -36,13 +36,31 @@ func (a *Agent) Shutdown(ctx context.Context, ordinary, critical time.Duration) 
 			}
 		}
 		limit, cancel := context.WithTimeout(ctx, group.grace)
-		for _, w := range ending {
-			for !w.ended() && limit.Err() == nil {
-				backoff.Sleep(limit, 50*time.Millisecond)
-			}
-		}
+		awaitAll(limit, ending, func(w *worker) bool { return w.ended() || w.tornDown() })
+		report, cancelReport := context.WithTimeout(limit, reportTime)
+		awaitAll(report, ending, (*worker).ended)
+		cancelReport()
 		cancel()
 	}
+}
+
+// reportTime bounds the wait for the API to record that pods have ended, which it cannot do without a quorum.
+const reportTime = 8 * time.Second
+
+// awaitAll returns when each worker has been done, or when ctx ends.
+func awaitAll(ctx context.Context, workers []*worker, done func(*worker) bool) {
+	for _, w := range workers {
+		for !done(w) && ctx.Err() == nil {
+			backoff.Sleep(ctx, 50*time.Millisecond)
+		}
+	}
+}
+
+// tornDown reports whether the pod's containers have stopped, and no cleanup is under way.
+func (w *worker) tornDown() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.ending.torn > 0 && w.busy[""] == nil
 }
 
 // Announce makes the Node not ready, and has pods that come wait. Those that run go on. Resume takes it back.

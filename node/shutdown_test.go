@@ -2,13 +2,17 @@ package node
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	kruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	clienttesting "k8s.io/client-go/testing"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/runtime/memory"
@@ -140,6 +144,25 @@ func TestShutdownOfWhatIsHandedOver(t *testing.T) {
 		w.sleep(10 * time.Second)
 		if !w.gone("slow") {
 			t.Error("slow outlasts the machine")
+		}
+	})
+}
+
+func TestShutdownDoesNotWaitLongForAnAPIWithoutQuorum(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.stop()
+		var noQuorum atomic.Bool
+		w.client.PrependReactor("*", "pods", func(clienttesting.Action) (bool, kruntime.Object, error) {
+			return noQuorum.Load(), nil, errors.New("no quorum")
+		})
+		w.start()
+		w.create(`{metadata: {name: once}, spec: {restartPolicy: Never, containers: [{name: once, image: "localhost/hello:1"}]}}`)
+		w.sleep(time.Second)
+		noQuorum.Store(true)
+		began := time.Now()
+		w.agent.Shutdown(context.Background(), 2*time.Minute, 0)
+		if took := time.Since(began); took < reportTime || took > reportTime+5*time.Second {
+			t.Errorf("it took %s", took)
 		}
 	})
 }

@@ -148,6 +148,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Pods: p.api.Informers().Core().V1().Pods().Lister(), AuthFailures: p.proxy.AuthFailures, Paths: p.network.Paths,
 		Strays: p.members.Strays, Clones: p.members.Clones, Conflicts: conflicts, Prober: p.prober,
 		StandIns: p.network.StandInsErr, DataDirAtRest: p.machine.Disks.CheckDataDir, Upstreams: p.dns.UpstreamFaults,
+		ShutdownDelay: p.shutdown.LogindDelay,
 		Ports: selfcheck.Ports{
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
 			Masqueraded: p.network.Masqueraded, PublishedOn: p.balancer.PublishedOn, ListeningOn: p.hosts.ListeningOn,

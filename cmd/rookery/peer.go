@@ -18,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
 	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
 	"github.com/rundigitalplatform/rookery/peer"
+	"github.com/rundigitalplatform/rookery/peer/shutdown"
 )
 
 // peer is what the running peer is told: every setting, parsed. It opens the logs that are set.
@@ -44,7 +45,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	request := stopRequest(c.DataDir)
 	cfg.EndPods, cfg.Stopped = request.endPods, func(notice string) { request.answer(notice, log) }
 	cfg.Diagnosis = c.diagnose
-	cfg.MachineStops = daemon.MachineStops
+	cfg.MachineStops = func() bool { return daemon.MachineStops(shutdown.StopTimeout, log) }
 	if c.AdvertiseAddress != "" {
 		cfg.Advertised = addr
 	}

@@ -46,7 +46,7 @@ bin/rookery man "$stage/man"
 gzip -n9 "$stage"/man/*
 for shell in bash zsh fish; do bin/rookery completion $shell >"$stage/completion.$shell"; done
 
-cp configs/rookery.yaml configs/podman-log.conf "$stage"
+cp configs/rookery.yaml configs/podman-log.conf configs/logind.conf "$stage"
 chmod -R u=rwX,go=rX,a-s "$stage"/*
 find "$stage" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
 
@@ -56,7 +56,7 @@ for kind in deb rpm; do
   bin/nfpm package --config configs/packages/nfpm.yaml --packager $kind --target "$out"
 done
 cp "$doc/sbom.cdx.json" "$out/rookery-$version-linux-$arch.cdx.json"
-mv "$stage"/{rookery,rookery.service,rookery.yaml,podman-log.conf,man,completion.*} "$doc"
+mv "$stage"/{rookery,rookery.service,rookery.yaml,podman-log.conf,logind.conf,man,completion.*} "$doc"
 mv "$doc" "$stage/rookery-$version"
 tar -C "$stage" --format=gnu --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=root:0 --group=root:0 -c "rookery-$version" |
   gzip -n >"$out/rookery-$version-linux-$arch.tar.gz"

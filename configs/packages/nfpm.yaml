@@ -14,6 +14,7 @@ contents:
   - {src: "${STAGE}/rookery", dst: /usr/bin/rookery, expand: true, file_info: {mode: 0755}}
   - {src: "${STAGE}/rookery.service", dst: /usr/lib/systemd/system/rookery.service, expand: true, file_info: {mode: 0644}}
   - {src: configs/podman-log.conf, dst: /usr/lib/systemd/system/podman.service.d/10-rookery.conf, file_info: {mode: 0644}}
+  - {src: configs/logind.conf, dst: /usr/lib/systemd/logind.conf.d/zz-rookery.conf, file_info: {mode: 0644}}
   - {src: configs/rookery.yaml, dst: /etc/rookery/config.yaml, type: "config|noreplace", file_info: {mode: 0600}}
   - {src: "${STAGE}/doc/", dst: /usr/share/doc/rookery/, type: tree, expand: true}
   - {src: LICENSE, dst: /usr/share/doc/rookery/copyright, file_info: {mode: 0644}, packager: deb}

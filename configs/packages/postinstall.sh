@@ -3,6 +3,8 @@
 set -e
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
+  # logind rereads its configuration.
+  if systemctl is-active -q systemd-logind; then systemctl kill -s HUP systemd-logind; fi
   systemctl enable --now podman.socket
   # A Podman that was started without our drop-in logs each request. Its containers outlive it.
   if grep -qs log-level=info "/proc/$(systemctl show --value --property=MainPID podman.service)/cmdline"; then

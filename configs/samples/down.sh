@@ -7,6 +7,9 @@ export PATH=$PREFIX/bin:$PATH
 if rookery get --raw /readyz >/dev/null 2>&1; then
   rookery delete namespace hello --ignore-not-found --timeout=60s
 fi
-if [ -d /run/systemd/system ]; then systemctl disable -q --now rookery || true
+if [ -d /run/systemd/system ]; then
+  systemctl disable -q --now rookery || true
+  rm -f /etc/systemd/logind.conf.d/zz-rookery.conf
+  if systemctl is-active -q systemd-logind; then systemctl kill -s HUP systemd-logind; fi
 else rookery down; fi
 echo "The peer is stopped. Its state is kept; 'sudo make up' resumes it."

@@ -21,6 +21,8 @@ export PATH=$PREFIX/bin:$PATH
 if systemd; then
   systemctl enable -q --now podman.socket
   install -D -m 0644 configs/podman-log.conf /etc/systemd/system/podman.service.d/10-rookery.conf
+  install -D -m 0644 configs/logind.conf /etc/systemd/logind.conf.d/zz-rookery.conf
+  if systemctl is-active -q systemd-logind; then systemctl kill -s HUP systemd-logind; fi
   unit=$(<configs/rookery.service)
   printf '%s\n' "${unit//\/usr\/local\/bin/"$PREFIX/bin"}" >/etc/systemd/system/rookery.service
   systemctl daemon-reload

@@ -31,9 +31,11 @@ var ErrNone = errors.New("there is no systemd-logind")
 type Config struct {
 	// Connect connects to the system's bus; the connection ends with ctx, and Run closes it.
 	Connect func(ctx context.Context) (*dbus.Conn, error)
-	// Stopping is called when the machine is about to stop, with a context that ends
-	// when logind will not wait any longer. The machine goes on stopping when it returns.
-	Stopping func(ctx context.Context, within time.Duration)
+	// Delays is told how long logind waits at most, once for each connection. It may be nil.
+	Delays func(most time.Duration)
+	// Stopping is called when the machine is about to stop. The machine goes on stopping
+	// when Stopping returns, or when logind's delay is over.
+	Stopping func(ctx context.Context)
 	// CalledOff is called when it does not stop after all, as after `shutdown -c`.
 	CalledOff func()
 	Log       *slog.Logger
@@ -46,8 +48,6 @@ func RunOnSystemBus(ctx context.Context, cfg Config) error {
 }
 
 const (
-	// margin is kept of logind's time for what comes after Stopping.
-	margin = 500 * time.Millisecond
 	// patience is with a bus that does not answer: as long as logind waits by default.
 	patience = 5 * time.Second
 	// A bus that broke is tried again after firstPause, and then twice as long each
@@ -109,12 +109,14 @@ func (w *watch) session(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.met = true
+	if w.met = true; w.Delays != nil {
+		w.Delays(now.delay)
+	}
 	var lock *os.File
 	defer func() { lock.Close() }()
 	turn := func(stopping bool) (err error) {
 		if stopping {
-			w.stop(ctx, now.delay)
+			w.stop(ctx)
 			lock.Close() // lets the machine stop
 			return nil
 		}
@@ -123,7 +125,7 @@ func (w *watch) session(ctx context.Context) error {
 			return err
 		}
 		w.held = true
-		w.Log.Info("pods are ended in order when this machine stops", "within", now.delay, "more", "InhibitDelayMaxSec in /etc/systemd/logind.conf")
+		w.Log.Info("pods are ended in order when this machine stops", "InhibitDelayMaxSec", now.delay)
 		return nil
 	}
 	if err := turn(now.stopping); err != nil {
@@ -147,15 +149,11 @@ func (w *watch) session(ctx context.Context) error {
 }
 
 // stop tells once that the machine stops.
-func (w *watch) stop(ctx context.Context, delay time.Duration) {
-	if w.stopping {
-		return
+func (w *watch) stop(ctx context.Context) {
+	if !w.stopping {
+		w.stopping = true
+		w.Stopping(ctx)
 	}
-	w.stopping = true
-	within := max(delay-margin, 0)
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	w.Stopping(ctx, within)
 }
 
 func (w *watch) calledOff() {

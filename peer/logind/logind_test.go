@@ -32,15 +32,20 @@ func TestStopping(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Run(ctx, Config{Connect: connect, Log: slog.New(slog.NewTextHandler(said, nil)), CalledOff: func() { close(calledOff) }, Stopping: func(ctx context.Context, within time.Duration) {
-			called <- within
-			<-finish
-		}})
+		var delay time.Duration
+		ended <- Run(ctx, Config{
+			Connect: connect, Log: slog.New(slog.NewTextHandler(said, nil)), CalledOff: func() { close(calledOff) },
+			Delays: func(most time.Duration) { delay = most },
+			Stopping: func(context.Context) {
+				called <- delay
+				<-finish
+			},
+		})
 	}()
 	lock := soon(t, "a lock is asked for", l.Locks)
 	said.await(t, "pods are ended in order when")
 	l.Announce(true)
-	if within := soon(t, "the machine stops", called); within != 5*time.Second-margin {
+	if within := soon(t, "the machine stops", called); within != 5*time.Second {
 		t.Errorf("there are %s", within)
 	}
 	lock.Held(t)
@@ -60,7 +65,7 @@ func TestStopping(t *testing.T) {
 func TestNoLogind(t *testing.T) {
 	t.Parallel()
 	_, connect := bus(t)
-	stopping := func(context.Context, time.Duration) { t.Error("nobody said so") }
+	stopping := func(context.Context) { t.Error("nobody said so") }
 	if err := Run(t.Context(), Config{Connect: connect, Log: slog.New(slog.DiscardHandler), Stopping: stopping}); !errors.Is(err, ErrNone) {
 		t.Errorf("a bus without logind: %v", err)
 	}
@@ -115,7 +120,7 @@ func TestBusBreaks(t *testing.T) {
 				return conn, err
 			},
 			Log:       log,
-			Stopping:  func(context.Context, time.Duration) { stopped <- true },
+			Stopping:  func(context.Context) { stopped <- true },
 			CalledOff: func() { calledOff <- true },
 		})
 	}()

@@ -52,7 +52,12 @@ type Sequence struct {
 	cfg                Config
 	stopped, departing atomic.Bool
 	powersOff          atomic.Bool
+	logindDelay        atomic.Int64  // a time.Duration
+	turn               chan struct{} // a lock, which makes Stop wait for the steps that logind's announcement has begun
 }
+
+// LogindDelay returns how long logind delays a shutdown at most. It is zero without logind.
+func (s *Sequence) LogindDelay() time.Duration { return time.Duration(s.logindDelay.Load()) }
 
 // LeavesPods tells whether [Sequence.Stop] was called, and the pods run on for the next daemon.
 func (s *Sequence) LeavesPods() bool { return s.stopped.Load() && !s.departing.Load() }
@@ -79,18 +84,23 @@ func New(cfg Config) *Sequence {
 	if cfg.Logind == nil {
 		cfg.Logind = logind.RunOnSystemBus
 	}
-	return &Sequence{cfg: cfg}
+	return &Sequence{cfg: cfg, turn: make(chan struct{}, 1)}
 }
 
 // WatchLogind hands the pods over or ends them in order when systemd-logind says that the machine is
-// about to stop. Without logind, and while the bus is broken, that is left to [Sequence.Stop].
+// about to stop. Without logind, and while the bus is broken, that is left to [Sequence.Stop]. If logind stops
+// waiting too early, the pods keep their grace periods, and Stop waits for them.
 func (s *Sequence) WatchLogind(ctx context.Context) error {
 	err := s.cfg.Logind(ctx, logind.Config{
-		Stopping: func(ctx context.Context, within time.Duration) {
+		Delays: func(most time.Duration) { s.logindDelay.Store(int64(most)) },
+		Stopping: func(ctx context.Context) {
+			s.turn <- struct{}{}
+			defer func() { <-s.turn }()
 			s.cfg.SetStopping(ctx, true)
-			critical := within / 3 // as kubelet's documentation divides its example
 			s.powersOff.Store(true)
-			s.depart(ctx, within-critical, critical)
+			s.depart(ctx, MaxGrace, criticalGrace)
+			ctx, cancel := context.WithTimeout(ctx, flushTime)
+			defer cancel()
 			s.cfg.Copies.Flush(ctx) // what is left is done and told when the daemon is stopped
 			s.cfg.Pods.Finish(ctx)
 		},
@@ -112,37 +122,42 @@ func (s *Sequence) WatchLogind(ctx context.Context) error {
 	return nil
 }
 
-// systemd gives a daemon that is stopped 20 s in all.
 const (
-	// flushTime is how long the last copies of volumes may take then.
-	flushTime = 12 * time.Second
-	// If the machine stops too, pods have these times to end, and all is over after stopTime.
-	ordinaryTime, criticalTime, stopTime = 8 * time.Second, 3 * time.Second, 17 * time.Second
+	// MaxGrace limits the grace period of a pod when its machine stops. Critical pods follow, with criticalGrace.
+	MaxGrace, criticalGrace = 2 * time.Minute, 30 * time.Second
+	// The last copies of volumes may take flushTime, or lastFlushTime before the machine goes off.
+	flushTime, lastFlushTime = 12 * time.Second, 17 * time.Second
+	// Delay is enough for the pods and one flush. It is InhibitDelayMaxSec in configs/logind.conf.
+	Delay = 3 * time.Minute
+	// StopTimeout adds the second flush and the daemon's exit. It is TimeoutStopSec in configs/rookery.service.
+	StopTimeout = Delay + 20*time.Second
 )
 
 // endPods hands the pods over or ends them, if they are to end with the daemon. It returns the time that is left for
 // volumes.
-func (s *Sequence) endPods(ctx context.Context) time.Duration {
+func (s *Sequence) endPods(ctx context.Context, machineStops bool) time.Duration {
 	if s.cfg.EndPods != nil {
 		if grace, wanted := s.cfg.EndPods(); wanted {
 			s.depart(ctx, grace, grace)
 			return max(flushTime, grace)
 		}
 	}
-	began := time.Now()
-	if s.cfg.MachineStops == nil || !s.cfg.MachineStops() {
+	if !machineStops {
 		return flushTime
 	}
 	s.powersOff.Store(true)
-	s.depart(ctx, ordinaryTime, criticalTime)
-	return stopTime - time.Since(began)
+	s.depart(ctx, MaxGrace, criticalGrace)
+	return lastFlushTime
 }
 
 // Stop is the first thing that a peer does when it is told to end: it makes sure that no failover loses what its pods
 // write.
 func (s *Sequence) Stop(ctx context.Context) {
+	machineStops := s.cfg.MachineStops != nil && s.cfg.MachineStops() // first, since it extends systemd's timeout
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
 	s.cfg.SetStopping(ctx, true)
-	ctx, cancel := context.WithTimeout(ctx, s.endPods(ctx))
+	ctx, cancel := context.WithTimeout(ctx, s.endPods(ctx, machineStops))
 	defer cancel()
 	s.stopped.Store(true)
 	s.cfg.Copies.SetStopping(true)

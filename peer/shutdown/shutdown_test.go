@@ -8,6 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/configs"
+	"github.com/rundigitalplatform/rookery/peer/logind"
 )
 
 // steps notes what is done, and how much time is left for the volumes. Pods take a second to end.
@@ -35,8 +38,8 @@ func (s *steps) Flush(ctx context.Context) (waiting, unsafe []string) {
 func TestPodsEndBeforeTheirVolumesAreFlushed(t *testing.T) {
 	yes := func() bool { return true }
 	for want, cfg := range map[string]Config{
-		"stopping true, flush 12s, finish":             {},
-		"pods 8s 3s, stopping true, flush 16s, finish": {MachineStops: yes},
+		"stopping true, flush 12s, finish":                {},
+		"pods 2m0s 30s, stopping true, flush 17s, finish": {MachineStops: yes},
 		"pods 30s 30s, stopping true, flush 30s, finish": {
 			MachineStops: yes, EndPods: func() (time.Duration, bool) { return 30 * time.Second, true },
 		},
@@ -61,6 +64,43 @@ func TestTheUserIsToldOfVolumesThatCannotLeave(t *testing.T) {
 		"recorded that the volumes of shop/photos"} {
 		if !strings.Contains(notice, want) {
 			t.Errorf("%q lacks %q", notice, want)
+		}
+	}
+}
+
+// logind waits 5 s by default, and then systemd stops the daemon.
+func TestPodsKeepTheirGraceIfLogindDoesNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &steps{}
+		sequence := New(Config{Pods: s, Copies: s, Logind: func(ctx context.Context, cfg logind.Config) error {
+			cfg.Delays(time.Second / 2)
+			cfg.Stopping(ctx)
+			return nil
+		}})
+		go func() {
+			if err := sequence.WatchLogind(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}()
+		time.Sleep(time.Second / 2)
+		sequence.Stop(t.Context())
+		const want = "pods 2m0s 30s, flush 12s, finish, stopping true, flush 12s, finish"
+		if got := strings.Join(s.done, ", "); got != want || sequence.LogindDelay() != time.Second/2 {
+			t.Errorf("%s after %s, want %s", got, sequence.LogindDelay(), want)
+		}
+	})
+}
+
+func TestSystemdWaitsForTheWholeSequence(t *testing.T) {
+	if need := MaxGrace + criticalGrace + flushTime; Delay <= need || StopTimeout <= need+lastFlushTime {
+		t.Errorf("%s and %s are too short for %s and the last flush", Delay, StopTimeout, need)
+	}
+	for file, line := range map[string]string{
+		configs.Logind: fmt.Sprintf("\nInhibitDelayMaxSec=%.0f\n", Delay.Seconds()),
+		configs.Unit:   fmt.Sprintf("\nTimeoutStopSec=%.0f\n", StopTimeout.Seconds()),
+	} {
+		if !strings.Contains(file, line) {
+			t.Errorf("%q is missing in:\n%s", line, file)
 		}
 	}
 }

@@ -73,10 +73,10 @@ func frozen(pid int) bool {
 }
 
 // stopTimeout is TimeoutStopSec of the daemon's unit.
-const stopTimeout = 20 * time.Second
+const stopTimeout = 200 * time.Second
 
 // Poweroff stops a host as a systemd without logind does: `systemctl is-system-running` says "stopping", the daemon gets
-// SIGTERM and 20 s, and then all processes end.
+// SIGTERM and stopTimeout, and then all processes end.
 func (l *Lab) Poweroff(ctx context.Context, host string) (err error) {
 	if _, err := l.Host(host); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (l *Lab) Reboot(ctx context.Context, host string) error {
 	return l.Start(ctx, host)
 }
 
-// Terminate ends a peer's daemon, if it runs, as `systemctl stop` does: by SIGTERM, and by signal 9 after 20 s.
+// Terminate ends a peer's daemon, if it runs, as `systemctl stop` does: by SIGTERM, and by signal 9 after stopTimeout.
 func (l *Lab) Terminate(ctx context.Context, host string) error {
 	daemons, err := l.Daemons()
 	pid, runs := daemons[host]

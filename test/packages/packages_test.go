@@ -14,7 +14,8 @@ import (
 const wellWithin = 90 * time.Second
 
 // traces lists what a peer has on its machine while it runs.
-const traces = "podman ps --all --quiet; nft list tables; ip -br link | grep -v '^lo \\|^eth0@' || true; pgrep -a rookery || true"
+const traces = "podman ps --all --quiet; nft list tables; ip -br link | grep -v '^lo \\|^eth0@' || true; pgrep -a rookery || true; " +
+	"find /usr/lib/systemd -name zz-rookery.conf"
 
 // freshMachines starts so many, on one network.
 func freshMachines(t *testing.T, count int) (all []*machine) {
@@ -55,6 +56,7 @@ func TestFromNothing(t *testing.T) {
 
 	for _, m := range []*machine{one, three} { // by the package, and by `peers add`
 		m.shows(wellWithin, "rookery check", "does not log each request")
+		m.shows(wellWithin, "systemd-analyze cat-config systemd/logind.conf", "InhibitDelayMaxSec=180")
 	}
 
 	const running = "podman ps --quiet | sort"

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// stopTimeout is TimeoutStopSec of the systemd unit.
+	// stopTimeout is how long a daemon may take to stop, once its pods have stopped or if they run on.
 	stopTimeout = 20 * time.Second
 	// unwinding is how long the goroutines of a killed daemon may take to end.
 	unwinding = time.Minute
@@ -168,7 +168,7 @@ func (p *Peer) terminate() {
 		select {
 		case <-d.ended:
 		case <-time.After(stopTimeout):
-			p.site.Fatalf("the daemon of %s does not stop within %s, after which systemd kills it:\n%s", p.Name, stopTimeout, daemonStacks())
+			p.site.Fatalf("the daemon of %s does not stop within %s:\n%s", p.Name, stopTimeout, daemonStacks())
 		}
 		p.site.kill([]*Peer{p}, false)
 	}

@@ -84,6 +84,8 @@ type Config struct {
 	Pods          corelisters.PodLister
 	AuthFailures  func() []ingress.AuthFailure
 	Unenforced    func() runtime.Unenforced
+	// ShutdownDelay is how long logind delays a shutdown at most. It is nil, or returns zero, without logind.
+	ShutdownDelay func() time.Duration
 	// StandIns is why no other peer answers DNS for this one; nil: they do.
 	StandIns func() error
 	Paths    func(ctx context.Context, look bool) []network.Path
@@ -125,7 +127,7 @@ func New(cfg Config) *Checker {
 func (c *Checker) Problems(ctx context.Context, thorough bool) []admin.Problem {
 	all := slices.Concat(c.loops(), c.ports(), c.published(), c.signIns(), c.disks(), c.unenforced(), c.trial(), c.paths(ctx),
 		c.conflicts(), c.forwarding(ctx), c.firewall(ctx, thorough), c.strays(), c.clones(), c.keys(), c.backups(),
-		c.masqueraded(), c.overlaps(), c.standIns(), c.upstreams())
+		c.masqueraded(), c.overlaps(), c.standIns(), c.upstreams(), c.shutdownDelay())
 	for _, more := range c.cfg.More {
 		all = append(all, more()...)
 	}

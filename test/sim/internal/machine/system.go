@@ -8,13 +8,11 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/peer/logind"
+	"github.com/rundigitalplatform/rookery/peer/shutdown"
 )
 
 // A Raspberry Pi 4.
 const cpus, memory = 4, 4 << 30
-
-// inhibitDelay is the default of logind's InhibitDelayMaxSec.
-const inhibitDelay = 5 * time.Second
 
 // systemOf implements peer.System.
 type systemOf struct {
@@ -58,8 +56,8 @@ func (s *systemOf) WatchShutdown(ctx context.Context, cfg logind.Config) error {
 // AnnounceShutdown tells the daemon that the machine is about to stop, and waits for it as logind does.
 func (p *Process) AnnounceShutdown(ctx context.Context) {
 	if inhibitor := p.system.inhibitor.Load(); inhibitor != nil {
-		ctx, cancel := context.WithTimeout(ctx, inhibitDelay)
+		ctx, cancel := context.WithTimeout(ctx, shutdown.Delay)
 		defer cancel()
-		inhibitor.Stopping(ctx, inhibitDelay)
+		inhibitor.Stopping(ctx)
 	}
 }
