@@ -165,6 +165,38 @@ func testAHeldUpdateKeepsThePreviousVersion(t *testing.T) {
 	}
 }
 
+// As in Kubernetes, whose conformance suite rolls a DaemonSet back from such a state.
+func TestAnUpdateThatKeepsAReadyPodIsNotHeld(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.fetch = func(context.Context, string, *corev1.Pod) error { return errors.New("get it: manifest unknown") }
+		defer c.term()()
+		for kind, three := range map[string]string{
+			"DaemonSet":   `{spec: {template: {spec: {nodeSelector: null}}}}`,
+			"StatefulSet": `{spec: {replicas: 3}}`,
+			"Deployment":  `{spec: {replicas: 3, strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}}}`,
+		} {
+			a := c.newApp(kind, strings.ToLower(kind), "", "")
+			has := func(old, updated int) func() bool {
+				return func() bool {
+					count := map[string]int{}
+					for _, pod := range a.pods() {
+						count[fmt.Sprint(pod.Labels["v"], health.Ready(&pod))]++
+					}
+					return count["1true"] == old && count["2false"] == updated
+				}
+			}
+			a.patch(three)
+			a.eventually(kind+" has three pods", has(3, 0))
+			time.Sleep(time.Minute) // all are of one revision
+			a.patch(`{spec: {template: {metadata: {labels: {v: "2"}, annotations: {test/waits: ImagePullBackOff}},
+				spec: {containers: [{name: main, image: example/missing}]}}}}`)
+			a.eventually(kind+" has replaced one pod", has(2, 1))
+			a.stays(kind+" keeps two pods", time.Second, has(2, 1))
+		}
+	})
+}
+
 func TestWhatHoldsAnUpdate(t *testing.T) { bubble.Run(t, testWhatHoldsAnUpdate) }
 
 func testWhatHoldsAnUpdate(t *testing.T) {
@@ -215,7 +247,9 @@ func testWhatHoldsAnUpdate(t *testing.T) {
 	})
 	for _, kind := range []string{"Deployment", "StatefulSet"} {
 		c.step("replicas of a "+kind, func(t *testing.T) {
-			a := c.newApp(kind, "pair", map[string]string{"Deployment": stopFirst}[kind], "")
+			a := c.newApp(kind, "pair", map[string]string{
+				"Deployment": stopFirst, "StatefulSet": "updateStrategy: {rollingUpdate: {maxUnavailable: 2}}",
+			}[kind], "")
 			both := func(v string) func() bool {
 				return func() bool {
 					pods := a.pods()

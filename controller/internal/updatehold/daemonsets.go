@@ -86,20 +86,30 @@ func (k daemonSets) update(w health.Workload, previous string) *update {
 	if revisions[u.previous] = true; len(revisions) > 1 || !k.outdated(set, u.previous) { // as for a StatefulSet
 		return nil
 	}
-	u.successors = k.successors(set, u.leaving)
+	selected := k.selected(set)
+	unavailable, _ := util.UnavailableCount(set, len(selected)) // the API has validated it
+	// Kubernetes then keeps a ready pod.
+	if previous == "" && max(unavailable, 1) < len(selected) {
+		return nil
+	}
+	u.successors = daemonSuccessors(set, selected, u.leaving)
 	return u
 }
 
-// successors has a pod for each node where a ready one is replaced. Without such a node, it has one for any node.
-func (k daemonSets) successors(set *appsv1.DaemonSet, old []*corev1.Pod) (all []*corev1.Pod) {
+// selected returns the sorted names of the nodes that should run a pod of the DaemonSet.
+func (k daemonSets) selected(set *appsv1.DaemonSet) (selected []string) {
 	nodes, _ := k.nodes.List(labels.Everything()) // a cache has no errors
-	var selected []string
 	for _, node := range nodes {
 		if runs, _ := daemon.NodeShouldRunDaemonPod(klog.Background(), node, set); runs {
 			selected = append(selected, node.Name)
 		}
 	}
 	slices.Sort(selected)
+	return selected
+}
+
+// daemonSuccessors has a pod for each node where a ready one is replaced. Without such a node, it has one for any node.
+func daemonSuccessors(set *appsv1.DaemonSet, selected []string, old []*corev1.Pod) (all []*corev1.Pod) {
 	hash := controller.ComputeHash(&set.Spec.Template, set.Status.CollisionCount)
 	for _, node := range selected {
 		if slices.ContainsFunc(old, func(pod *corev1.Pod) bool { return pod.Spec.NodeName == node && podutil.IsPodReady(pod) }) {

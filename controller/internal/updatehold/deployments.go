@@ -52,18 +52,14 @@ func (k deployments) setsOf(d *appsv1.Deployment) []*appsv1.ReplicaSet {
 	return slices.DeleteFunc(all, func(set *appsv1.ReplicaSet) bool { return !metav1.IsControlledBy(set, d) })
 }
 
-// stopsFirst tells whether a strategy stops a pod before any successor exists, or may stop all before one is ready.
-func stopsFirst(d *appsv1.Deployment) bool {
-	if !util.IsRollingUpdate(d) {
-		return true
-	}
-	unavailable := util.MaxUnavailable(*d)
-	return unavailable > 0 && (util.MaxSurge(*d) == 0 || unavailable >= *d.Spec.Replicas)
+// stopsAll reports whether a Deployment's strategy may stop the last ready pod before a successor is ready.
+func stopsAll(d *appsv1.Deployment) bool {
+	return !util.IsRollingUpdate(d) || util.MaxUnavailable(*d) >= *d.Spec.Replicas
 }
 
 func (k deployments) update(w health.Workload, previous string) *update {
 	d := w.Object.(*appsv1.Deployment)
-	if previous == "" && (d.Spec.Paused || w.Wanted == 0) || w.Wanted > 0 && !stopsFirst(d) {
+	if previous == "" && (d.Spec.Paused || w.Wanted == 0) || w.Wanted > 0 && !stopsAll(d) {
 		return nil
 	}
 	sets := k.setsOf(d)

@@ -1,6 +1,6 @@
 // Package updatehold keeps the old pods of a workload running while its new version cannot start. It concerns only the
-// updates that stop a pod first. Kubernetes' controllers still do the work: they read workloads through the informers
-// of this package, which show a held one with a strategy that replaces no pod. See docs/design/stops.md.
+// updates that may stop the last ready pod. Kubernetes' controllers still do the work: they read workloads through the
+// informers of this package, which show a held one with a strategy that replaces no pod. See docs/design/stops.md.
 package updatehold
 
 import (

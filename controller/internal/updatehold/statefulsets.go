@@ -7,6 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	appsinformers "k8s.io/client-go/informers/apps/v1"
 	appslisters "k8s.io/client-go/listers/apps/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
@@ -55,7 +56,7 @@ func (k statefulSets) update(w health.Workload, previous string) *update {
 	rolling := ptr.Deref(set.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateStatefulSetStrategy{})
 	pods := activeOf(k.pods, set)
 	other := func(pod *corev1.Pod) bool { return pod.Labels[revisionLabel] != previous }
-	if !held && (!serving(pods) || ptr.Deref(rolling.Partition, 0) >= w.Wanted) || slices.ContainsFunc(pods, other) ||
+	if !held && (!serving(pods) || !stopsLast(rolling, int(w.Wanted), pods)) || slices.ContainsFunc(pods, other) ||
 		!k.differs(set, previous) {
 		return nil
 	}
@@ -71,6 +72,15 @@ func (k statefulSets) update(w health.Workload, previous string) *update {
 		}
 	}
 	return u
+}
+
+// stopsLast reports whether a StatefulSet's update may stop the last ready pod before a successor is ready.
+func stopsLast(rolling appsv1.RollingUpdateStatefulSetStrategy, replicas int, pods []*corev1.Pod) bool {
+	limit := intstr.ValueOrDefault(rolling.MaxUnavailable, intstr.FromInt32(1))
+	atOnce, _ := intstr.GetScaledValueFromIntOrPercent(limit, replicas, false) // the API has validated it
+	atOnce = min(max(atOnce, 1), replicas-int(ptr.Deref(rolling.Partition, 0)))
+	// A pod that is missing may be the first one that this update has stopped.
+	return atOnce > 0 && (atOnce >= replicas || len(pods) >= replicas && atOnce >= ready(pods))
 }
 
 // statefulPod returns the pod of a name as the StatefulSet's template has it, with that pod's claims.
