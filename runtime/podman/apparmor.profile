@@ -2,7 +2,11 @@
 #
 # It allows and denies what Podman's containers-default does (github.com/containers/common, Apache-2.0). But a process
 # with no_new_privs cannot leave crun's profile, so crun stacks the container's on it, and the label becomes
-# crun//&rookery-default. Here the processes of a container know each other by such labels, too.
+# crun//&rookery-default. On Ubuntu 25.10, a process of `exec` gets rookery-default//&unconfined. So the processes of a
+# container know each other by any label that has this profile in its stack.
+
+# With the ABI of Linux 6.17, the rule `network` would not allow Unix sockets.
+abi <abi/3.0>,
 
 #include <tunables/global>
 
@@ -16,8 +20,8 @@ profile rookery-default flags=(attach_disconnected,mediate_deleted) {
 
   signal (receive) peer=unconfined,
   signal (receive) peer={/usr/bin/,/usr/sbin/,}{crun*,runc,podman},
-  signal (send,receive) peer={,crun//&,podman//&}rookery-default,
-  ptrace (trace,read) peer={,crun//&,podman//&}rookery-default,
+  signal (send,receive) peer={,**//&}rookery-default{,//&**},
+  ptrace (trace,read) peer={,**//&}rookery-default{,//&**},
 
   deny @{PROC}/* w,
   deny @{PROC}/{[^1-9],[^1-9][^0-9],[^1-9s][^0-9y][^0-9s],[^1-9][^0-9][^0-9][^0-9]*}/** w,

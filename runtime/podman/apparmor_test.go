@@ -3,6 +3,8 @@ package podman
 import (
 	"context"
 	"errors"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -44,6 +46,26 @@ func TestWhoGetsOurProfile(t *testing.T) {
 		}
 		if tt.want == ownProfile && loads != 2 {
 			t.Errorf("%s: loaded %d times", tt.name, loads)
+		}
+	}
+}
+
+func TestTheProfileSuitsNewKernels(t *testing.T) {
+	if abi := strings.Index(ownProfileText, "\nabi <abi/3.0>,\n"); abi < 0 || abi > strings.Index(ownProfileText, "\n#include") {
+		t.Error("the profile does not pin its ABI before the includes")
+	}
+	for _, rule := range []string{"signal (send,receive) peer=", "ptrace (trace,read) peer="} {
+		_, rest, _ := strings.Cut(ownProfileText, rule)
+		glob, _, _ := strings.Cut(rest, ",\n")
+		peers := regexp.MustCompile("^" + strings.NewReplacer("{", "(", "}", ")", ",", "|", "**", ".*").Replace(glob) + "$")
+		for label, want := range map[string]bool{
+			"rookery-default": true, "crun//&rookery-default": true, "rookery-default//&unconfined": true,
+			"crun//&rookery-default//&unconfined": true, "rookery-default//&runc": true,
+			"unconfined": false, "crun//&unconfined": false, "rookery-default-2": false, "not-rookery-default": false,
+		} {
+			if peers.MatchString(label) != want {
+				t.Errorf("%s%s matches %s: %t", rule, glob, label, !want)
+			}
 		}
 	}
 }
