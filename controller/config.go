@@ -124,6 +124,9 @@ type Config struct {
 	// FetchImages has a peer get the images of a pod, if possible that of its nodeName, and keep them for a workload. It
 	// skips containers without an image. nil: no update waits for its images.
 	FetchImages func(ctx context.Context, workload string, pod *corev1.Pod) error
+	// DiskFault asks a peer why no container could start on its disks now. "": one could, or the peer does not say.
+	// It may be nil.
+	DiskFault func(ctx context.Context, peer string) string
 	// Kinds is required.
 	Kinds Kinds
 	// Definitions are created, and kept up to date. It may be empty.

@@ -19,7 +19,9 @@ func (e *env) holdConfig(creator string) (updatehold.Config, error) {
 	if err != nil {
 		return updatehold.Config{}, fmt.Errorf("make client: %w", err)
 	}
-	return updatehold.Config{Informers: e.Term, Admin: admin, Creator: client, Fetch: e.cfg.FetchImages, Log: e.logger}, nil
+	return updatehold.Config{
+		Informers: e.Term, Admin: admin, Creator: client, Fetch: e.cfg.FetchImages, DiskFault: e.cfg.DiskFault, Log: e.logger,
+	}, nil
 }
 
 // runHolding is [env.runWorkers] for a controller whose updates may be held.

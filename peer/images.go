@@ -20,6 +20,7 @@ func siteOf(p *Peer) *site.Server {
 		Self: p.id.Name(), Peers: p.roster.Info, Remote: p.remote.Admin, Images: p.agent, Ahead: p.agent,
 		Ports: p.balancer.Survey, Room: func() (map[string]int64, error) { return p.volumes.Room() },
 		ImageAllowed: p.agent.ImageAllowed, Discard: p.agent.DiscardImage, Answering: lanStrangers(p),
+		ProbeDisks: probed(p).DiskFault,
 	}
 }
 

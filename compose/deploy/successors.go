@@ -23,12 +23,14 @@ type succession struct {
 	*upgrade
 	// site is without the pods that the `up` stops. It has no nodes for a user who may not list them.
 	site successor.Site
+	// diskFault says why no container could start on a peer's disks now, or returns "".
+	diskFault func(ctx context.Context, peer string) (string, error)
 }
 
 // refuseImpossible refuses an `up` that replaces a running service by one that cannot start, or waits for such a one.
 // Images have been pulled by then.
 func (u *upgrade) refuseImpossible(ctx context.Context) error {
-	s := succession{upgrade: u}
+	s := succession{upgrade: u, diskFault: u.survey.DiskFault}
 	needed := s.needed()
 	if len(needed) == 0 {
 		return nil
@@ -119,6 +121,9 @@ func (s *succession) obstacle(ctx context.Context, c *change) (string, error) {
 	if err != nil {
 		return fmt.Sprintf("%v. Make room, change its deploy.resources or deploy.placement, or see `rookery status`", err), nil
 	}
+	if why, err := s.diskObstacle(ctx, c, places); why != "" || err != nil {
+		return why, err
+	}
 	if c.startsFirst() {
 		beside := s.site
 		beside.Pods = slices.Concat(beside.Pods, c.running.pods)
@@ -128,6 +133,23 @@ func (s *succession) obstacle(ctx context.Context, c *change) (string, error) {
 	}
 	if len(places) == 1 && c.planned.kind != kindJob { // that room is certain to be taken
 		s.site = s.site.With(pod, places[0])
+	}
+	return "", nil
+}
+
+// diskObstacle asks the peers on which the pod of a change is likely to start: the only place, or those of the old
+// pods. Their Nodes show a full disk only after some seconds.
+func (s *succession) diskObstacle(ctx context.Context, c *change, places []string) (string, error) {
+	for _, peer := range places {
+		isThere := func(pod *v1.Pod) bool { return pod.Spec.NodeName == peer }
+		if len(places) > 1 && (c.running == nil || !slices.ContainsFunc(c.running.pods, isThere)) {
+			continue
+		}
+		if fault, err := s.diskFault(ctx, peer); err != nil {
+			return "", err
+		} else if fault != "" {
+			return fmt.Sprintf("on %s, %s. Free space there, or see `rookery status`", peer, fault), nil
+		}
 	}
 	return "", nil
 }

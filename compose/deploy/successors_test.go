@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -53,13 +54,15 @@ func TestTheServicesOfAnUpdateShareTheRoom(t *testing.T) {
 	}
 	s := succession{upgrade: &upgrade{Project: &Project{}}, site: successor.Site{Nodes: []*v1.Node{node}}}
 	for i, c := range []struct {
-		change *change
-		want   string
+		change     *change
+		disk, want string
 	}{
-		{grows("web", true), "while the old one runs, a has too little memory"},
-		{grows("web", false), ""},
-		{grows("db", false), "a has too little memory"},
+		{grows("web", true), "", "while the old one runs, a has too little memory"},
+		{grows("web", false), "its disk is full", "on a, its disk is full"},
+		{grows("web", false), "", ""},
+		{grows("db", false), "", "a has too little memory"},
 	} {
+		s.diskFault = func(context.Context, string) (string, error) { return c.disk, nil }
 		why, err := s.obstacle(t.Context(), c.change)
 		if got, _, _ := strings.Cut(why, "."); got != c.want || err != nil {
 			t.Errorf("%d: got %q, %v, want %q", i, why, err, c.want)

@@ -17,6 +17,7 @@ type Question struct {
 	Ports   []published.Port `json:"ports,omitempty"`
 	Images  []string         `json:"images,omitempty"` // fully qualified references
 	Room    bool             `json:"room,omitempty"`
+	Disks   bool             `json:"disks,omitempty"`
 	// Addresses are probed on the peer's LANs.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// Logins are contents of imagePullSecrets, for [Image.Unlocked].
@@ -47,6 +48,9 @@ type Peer struct {
 	Answering map[netip.Addr]string `json:"answering,omitempty"`
 	// Room is how many bytes more its volumes may have, by their kind. Earlier versions do not say.
 	Room map[string]int64 `json:"room,omitempty"`
+	// DiskFault is why no container could start on it now, such as "the disk with its containers is full". Earlier
+	// versions do not say.
+	DiskFault string `json:"diskFault,omitempty"`
 	// Unknown has the paths, devices and images that it could not look up, with the reason. [Ports] is a key too.
 	Unknown map[string]string `json:"unknown,omitempty"`
 }

@@ -213,3 +213,15 @@ func (s *Survey) Room(ctx context.Context, peer string) (map[string]int64, error
 func (s *Survey) find(severity compose.Severity, path, format string, args ...any) {
 	s.Findings = append(s.Findings, compose.Finding{Severity: severity, Path: path, Message: fmt.Sprintf(format, args...)})
 }
+
+// DiskFault asks a peer for [facts.Peer.DiskFault]. It is "" if the peer does not say.
+func (s *Survey) DiskFault(ctx context.Context, peer string) (string, error) {
+	if s.unasked != nil || !slices.Contains(s.Answering(), peer) {
+		return "", nil
+	}
+	answers, err := s.catalog.Peers.Survey(ctx, peer, facts.Question{Disks: true})
+	if err != nil || len(answers) == 0 {
+		return "", err
+	}
+	return answers[0].DiskFault, nil
+}

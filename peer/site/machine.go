@@ -74,6 +74,9 @@ func (s *Server) look(ctx context.Context, q facts.Question) facts.Peer {
 		room, err := s.Room()
 		a.note("its free space", err, func() { a.Room = room })
 	}
+	if q.Disks && s.ProbeDisks != nil {
+		a.DiskFault = s.ProbeDisks(ctx)
+	}
 	if len(q.Devices) > 0 {
 		lookAtDevices(q.Devices, cdiDirs(), a)
 	}

@@ -45,6 +45,8 @@ type Server struct {
 	Ahead  Prefetcher
 	Ports  func([]published.Port) (published.Machine, error)
 	Room   func() (map[string]int64, error) // see [facts.Peer.Room]; may be nil
+	// ProbeDisks is for [facts.Peer.DiskFault]; may be nil.
+	ProbeDisks func(context.Context) string
 	// Answering is for [facts.Peer.Answering]; may be nil.
 	Answering func(context.Context, []netip.Addr) (map[netip.Addr]string, error)
 	// ImageAllowed is for [facts.Image.Unlocked]; may be nil.
@@ -76,6 +78,14 @@ func (s *Server) Survey(ctx context.Context, name string, q facts.Question) []fa
 	}
 	all.Wait()
 	return answers
+}
+
+// DiskFault asks a peer for [facts.Peer.DiskFault]. It is "" if the peer does not answer before ctx ends.
+func (s *Server) DiskFault(ctx context.Context, name string) string {
+	if answers := s.Survey(ctx, name, facts.Question{Disks: true}); len(answers) > 0 {
+		return answers[0].DiskFault
+	}
+	return ""
 }
 
 func (s *Server) ask(ctx context.Context, p admin.PeerInfo, q facts.Question) facts.Peer {

@@ -87,13 +87,9 @@ func TestOnePeerKeepsServing(t *testing.T) {
 	labtest.Shows(t, shared.Lab, patience, labtest.PeerHost, "rookery status", "is nearly full")
 	undisturbed("with 10 MB")
 
-	// With nothing left no successor could start, so an update stops nothing.
-	eventually(t, patience, func() error {
-		_, err := shared.Run(t.Context(), labtest.PeerHost, "sh", "-c", "cat /dev/zero >>"+dir+"/rest; "+
-			"rookery get nodes -o jsonpath={..taints} | grep "+v1.TaintNodeNotReady)
-		return err
-	})
-	update := sh("sed s/served/changed/ " + file + " >" + file + ".new; rookery compose -f " + file + ".new up -d 2>&1 || true")
+	// With nothing left no successor could start, so an update stops nothing, even before the Node shows that.
+	update := sh("sed s/served/changed/ " + file + " >" + file + ".new; cat /dev/zero >>" + dir + "/rest || true; " +
+		"rookery compose -f " + file + ".new up -d 2>&1 || true")
 	if !strings.Contains(update, "its new container could not start") {
 		t.Errorf("an update on a full disk:\n%s", update)
 	}

@@ -260,3 +260,20 @@ func TestAHeldUpdateOutlastsAPowerCut(t *testing.T) {
 		s.AwaitHealthy()
 	})
 }
+
+// The Node shows a full disk only after some seconds.
+func TestAnUpdateJustAfterTheDiskHasFilledIsHeld(t *testing.T) {
+	Run(t, 1, func(s *Site) {
+		only, app := s.Peer("h1"), workload{kind: "Deployment", name: "app", spec: recreate, version: 1}
+		only.deploy(app)
+		only.awaitPods(app.name, "h1:1", time.Minute)
+		before := only.machine.Containers()
+		only.FillDisk()
+		app.version = 2
+		only.deploy(app)
+		time.Sleep(20 * time.Second)
+		s.Must(is(slices.ContainsFunc(before, (*machine.Container).Ended), false))
+		only.Repair()
+		only.awaitPods(app.name, "h1:2", 3*time.Minute)
+	})
+}

@@ -63,7 +63,20 @@ func (h *Holder) obstacle(ctx context.Context, w health.Workload, u *update, s *
 	if err != nil {
 		return holdFor(health.Unschedulable, "%v", err)
 	}
+	if fault := h.diskFault(ctx, node.Name); fault != "" {
+		return holdFor(health.Unschedulable, "its pod could not start on %s: %s", node.Name, fault)
+	}
 	return h.images(w, s, pod, node, u.leaving)
+}
+
+// diskFault asks the peer itself, because its Node shows a full disk only after some seconds.
+func (c checker) diskFault(ctx context.Context, peer string) string {
+	if c.DiskFault == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, lastRecheck)
+	defer cancel()
+	return c.DiskFault(ctx, peer)
 }
 
 func holdFor(reason health.Reason, format string, args ...any) health.Hold {

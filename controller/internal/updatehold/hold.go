@@ -26,14 +26,16 @@ import (
 // Fetch has a peer get the images of a pod, if possible that of its nodeName, and keep them for a workload.
 type Fetch func(ctx context.Context, workload string, pod *corev1.Pod) error
 
-// Config is for one life of one controller. All fields but Fetch are required.
+// Config is for one life of one controller. All fields but Fetch and DiskFault are required.
 type Config struct {
 	Informers informers.SharedInformerFactory
 	// Admin reads what pods need, and writes conditions. Creator is who creates the pods, as admission has to see it.
 	Admin, Creator kubernetes.Interface
 	// Fetch is nil if images are not to be checked.
 	Fetch Fetch
-	Log   *slog.Logger
+	// DiskFault says why no container could start on a peer's disks now, or returns "".
+	DiskFault func(ctx context.Context, peer string) string
+	Log       *slog.Logger
 }
 
 // kind is what differs between Deployments, StatefulSets and DaemonSets.

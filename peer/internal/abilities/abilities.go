@@ -94,6 +94,30 @@ func (p Peer) diskProbes() []fitness.Probe {
 	}
 }
 
+// DiskFault probes the disks that a new container needs, and returns what is wrong with them, or "". Updates ask it,
+// because the periodic probes take seconds to report a fault. A disk that does not answer is left to those probes.
+func (p Peer) DiskFault(ctx context.Context) string {
+	probe := func(of, dir string) string {
+		return p.ProbeDisk(of, func() []disk.Place { return []disk.Place{{Path: dir, Grows: true}} }).Check().Cause
+	}
+	found := make(chan string, 1)
+	go func() {
+		cause := probe("its data directory", p.DataDir)
+		if m := p.Serving(); cause == "" && m != nil && m.Agent.EngineInfo().StoreDir != "" {
+			cause = probe("its containers", m.Agent.EngineInfo().StoreDir)
+		}
+		found <- cause
+	}()
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	select {
+	case cause := <-found:
+		return cause
+	case <-ctx.Done():
+		return ""
+	}
+}
+
 // probePool keeps up the fault of a read-only pool while that is unmounted for its recovery.
 func (p Peer) probePool() fitness.Finding {
 	if p.Serving() == nil || p.Serving().Pool() == nil {
