@@ -12,7 +12,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
-	"github.com/rundigitalplatform/rookery/internal/host/nas"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
@@ -124,13 +123,16 @@ func (w *worker) setupVolumes(ctx context.Context) error {
 	if err := w.takeExclusive(pod, objects); err != nil {
 		return err
 	}
-	next, err := w.a.mounts.Setup(ctx, pod, w.info(), objects)
+	next, err := time.Time{}, errIsolated
+	if !w.a.cfg.Isolated || !pod.Spec.HostNetwork {
+		next, err = w.a.mounts.Setup(ctx, pod, w.info(), objects)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err == nil {
 		w.files.ready = true
 	}
-	if w.setup.withheld = nil; errors.Is(err, nas.ErrWithheld) {
+	if w.setup.withheld = nil; heldBack(err) {
 		w.setup.withheld = err
 	}
 	if w.files.renew != nil {

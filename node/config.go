@@ -136,6 +136,8 @@ type Config struct {
 	FileTools func() (*os.File, error)
 	// WithholdShares holds back the pods that would mount a share, or a path of this machine that is on one.
 	WithholdShares bool
+	// Isolated holds back the pods on the host's network, which no rule keeps from reaching other machines.
+	Isolated bool
 	// Resync is how often everything is compared although no event came, by default 60 s.
 	Resync time.Duration
 	// Resources are what pods may use of the machine.

@@ -62,11 +62,17 @@ func (w *worker) noteSetup(kind plan.Kind, began time.Time, err error, message s
 	w.obstacles.fail("", reason, message, began, setupPatience(err))
 }
 
+// errIsolated is why a pod does not start under [Config.Isolated].
+var errIsolated = errors.New("this is a rehearsal of a restore, and a pod on the host's network could reach outside services")
+
+// heldBack reports whether err is a rehearsal's refusal to start a pod.
+func heldBack(err error) bool { return errors.Is(err, nas.ErrWithheld) || errors.Is(err, errIsolated) }
+
 // setupPatience is 0 for what only a person can mend.
 func setupPatience(err error) time.Duration {
 	switch {
 	case errors.Is(err, mounts.ErrHostPath), errors.As(err, new(mountpoint.Unmounted)), errors.Is(err, volume.ErrMissing),
-		errors.Is(err, nas.ErrWithheld), errors.Is(err, runtime.ErrBadSysctl), errors.Is(err, runtime.ErrNoHandler):
+		heldBack(err), errors.Is(err, runtime.ErrBadSysctl), errors.Is(err, runtime.ErrNoHandler):
 		return 0
 	case apierrors.IsNotFound(err), errors.As(err, new(*podoptions.LANFault)):
 		return arrivalTime

@@ -101,7 +101,7 @@ func (p *Peer) composeNetwork(self cluster.Peer) (err error) {
 	p.policies = policy.New(policy.Config{
 		Policies: inf.Networking().V1().NetworkPolicies(), Pods: inf.Core().V1().Pods(),
 		Namespaces: inf.Core().V1().Namespaces(), Families: policySelves(self, settings),
-		Network: p.network, Section: network.PoliciesSection, Log: log,
+		Network: p.network, Section: network.PoliciesSection, Log: log, Isolated: p.rehearsal.Isolated(),
 	})
 	p.routes = routes.New(routes.Config{
 		Self: self.Name, Settings: settings, Network: p.network, Store: p.store, Records: p.registry, Liveness: p.live.Pods(),
@@ -257,7 +257,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		System:        p.machine.System,
 		AwaitState:    p.blackout.AwaitState,
 
-		WithholdShares: p.rehearsal != nil,
+		WithholdShares: p.rehearsal != nil, Isolated: p.rehearsal.Isolated(),
 	})
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer"
 )
@@ -41,6 +42,9 @@ func restoreCluster(c *cobra.Command, o *restoreOptions, file restore.File, out 
 		return err
 	case isPeer != nil && from != nameOfBackup(b):
 		return isPeer
+	}
+	if err := mountpoint.Check(dataDir()); err != nil && isPeer == nil {
+		return err
 	}
 	if isPeer == nil {
 		err = o.chooseRehearsal(c, b, out)

@@ -21,9 +21,15 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
-// rehearsalWarning names what a rehearsal cannot hold back.
-const rehearsalWarning = `This is a rehearsal: the copy takes no address, makes no backups, sends no alerts and mounts no shares.
-Its applications run with their real passwords, and can reach the LAN and the internet.`
+// describeRehearsal says what a rehearsal does not do.
+func describeRehearsal(r *rehearsal.Record, out io.Writer) {
+	fmt.Fprintln(out, "This is a rehearsal: the copy takes no address, makes no backups, sends no alerts and mounts no shares.")
+	if r.Isolated() {
+		fmt.Fprintln(out, "Its pods cannot reach the LAN or the internet, so an application that needs either may not get ready.")
+	} else {
+		fmt.Fprintln(out, "Its applications run with their real passwords, and can reach the LAN and the internet.")
+	}
+}
 
 // errRehearsalFailed ends a rehearsal whose verdict names something that is missing.
 var errRehearsalFailed = errors.New("the rehearsal did not bring everything back")
@@ -49,7 +55,7 @@ func (o *restoreOptions) chooseRehearsal(c *cobra.Command, b *backup.Backup, out
 		o.rehearse = true
 	}
 	if o.rehearse {
-		o.rehearsal = &rehearsal.Record{Made: b.Made, Began: time.Now(), Site: site}
+		o.rehearsal = &rehearsal.Record{Made: b.Made, Began: time.Now(), Site: site, AllowEgress: o.allowEgress}
 	}
 	return nil
 }
@@ -73,6 +79,8 @@ func (o *restoreOptions) resumeRehearsal() (err error) {
 		return err
 	case o.rehearse && o.rehearsal == nil:
 		return errors.New("this machine was restored as the site, and cannot become a rehearsal: use another machine")
+	case o.allowEgress && o.rehearsal.Isolated():
+		return errors.New("this rehearsal began without --allow-egress: end it with `rookery down && rookery reset` first")
 	case o.abandon && o.rehearsal != nil:
 		return errors.New("this machine is a rehearsal: `rookery backup promote --abandon` makes it the site")
 	}
@@ -113,7 +121,7 @@ func backupPromoteCommand() *cobra.Command {
 	c := &cobra.Command{Use: "promote", Short: "Make the rehearsal of a restore the site", Args: cobra.NoArgs,
 		Long: `Makes the copy that 'rookery backup restore --rehearse' has started the site, with its data as it is now.
 It takes the site's addresses, makes its backups, sends its alerts, follows its Sources and mounts its shares.
-Its daemon restarts for that, and pods run on. Then other machines can join.
+Its pods reach the LAN and the internet. Its daemon restarts for that, and pods run on. Then other machines can join.
 
 It refuses while a peer of the real site answers.`,
 		Example: "  rookery backup promote"}

@@ -32,6 +32,7 @@ type restoreOptions struct {
 	volumes []string // claims to fill after a whole cluster was restored
 
 	rehearse, abandon bool
+	allowEgress       bool
 	timeout           time.Duration     // for the workloads of a rehearsal
 	rehearsal         *rehearsal.Record // what the restore of a whole cluster has decided; nil: it makes the site
 
@@ -61,7 +62,7 @@ and says what came back; it fails if something is missing. 'rookery backup promo
 Otherwise only the state is restored, and pods wait for their volumes. When rookery runs, --volumes
 fills those.
 
-A backup that is not encrypted has no keys of Secrets as a rule. Give what
+An unencrypted backup of an earlier version has no keys of Secrets as a rule. Give what
 'rookery backup keys' has printed then, or a copy of a peer's secrets-keys.yaml.`,
 		Example: `  # a namespace, or one claim under another name, into the running cluster
   rookery backup restore site.tar.zst.age --key-file backup.key --namespace shop
@@ -73,8 +74,10 @@ A backup that is not encrypted has no keys of Secrets as a rule. Give what
 	c.RunE = func(c *cobra.Command, args []string) error {
 		o.file, o.peer = args[0], peerArgument(o.peer)
 		o.all = o.all || o.rehearse && !o.asks(c)
-		if c.Flags().Changed("timeout") && !o.rehearse {
-			return errors.New("--timeout is for --rehearse")
+		for _, flag := range []string{"timeout", "allow-egress"} {
+			if c.Flags().Changed(flag) && !o.rehearse {
+				return fmt.Errorf("--%s is for --rehearse", flag)
+			}
 		}
 		if err := o.validate(); err != nil {
 			return err
@@ -143,6 +146,8 @@ func (o *restoreOptions) flags(c *cobra.Command) {
 	f.BoolVar(&o.all, "all", false, "also start the peer, and restore images, volumes and the projects' directories")
 	f.BoolVar(&o.rehearse, "rehearse", false, "restore all of a copy that does not act as the site, and say what came back")
 	f.Var(cli.Duration(&o.timeout, 10*time.Minute), "timeout", "with --rehearse: how long workloads may take to be ready")
+	f.BoolVar(&o.allowEgress, "allow-egress", false,
+		"with --rehearse: let applications reach the LAN and the internet, with the site's real passwords")
 	f.BoolVar(&o.abandon, "abandon", false, abandonUsage)
 	f.StringVar(&o.name, "name", "", "this peer's name (default: that of the configuration, or the hostname)")
 	f.StringSliceVar(&o.volumes, "volumes", nil,
@@ -158,7 +163,7 @@ func (o *restoreOptions) flags(c *cobra.Command) {
 	o.restic.flags(f)
 	cli.Group(f, "The backup", "key-file", "secrets-keys", "without-secrets", "salvage", "restic", "restic-password-file")
 	cli.Group(f, "Into a running cluster", "namespace", "claim", "as", "empty-volumes", "dry-run", "output", "yes")
-	cli.Group(f, "A lost cluster", "all", "rehearse", "timeout", "abandon", "name", "volumes")
+	cli.Group(f, "A lost cluster", "all", "rehearse", "timeout", "allow-egress", "abandon", "name", "volumes")
 	cli.Group(f, "Volumes", "peer")
 	for _, other := range []string{"volumes", "namespace", "claim"} {
 		for _, whole := range []string{"name", "all", "rehearse", "abandon"} {

@@ -83,7 +83,7 @@ func (o *restoreOptions) planSite(c *cobra.Command, b *backup.Backup, keys []key
 		fmt.Fprintf(c.OutOrStdout(), "Warning: %s.\n", strings.ReplaceAll(plan.Lacking().Error(), "\n", ".\nWarning: "))
 	}
 	if o.rehearse {
-		fmt.Fprintln(c.OutOrStdout(), rehearsalWarning)
+		describeRehearsal(o.rehearsal, c.OutOrStdout())
 	}
 	if cli.Confirm(c, o.all, "Start this peer, and bring all of that back? With no, only the cluster's state is restored.") != nil {
 		return nil, context.Cause(c.Context())
@@ -99,6 +99,9 @@ func (o *restoreOptions) again(all bool) string {
 	}
 	if o.rehearse {
 		flags = append(flags, "--rehearse")
+	}
+	if o.allowEgress {
+		flags = append(flags, "--allow-egress")
 	}
 	if o.keysFrom != "" {
 		flags = append(flags, fmt.Sprintf("--secrets-keys '%s'", o.keysFrom))

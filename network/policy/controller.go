@@ -34,7 +34,7 @@ type Network interface {
 	Addresses() map[string][]netip.Addr
 }
 
-// Config is what a [Controller] is made from; all fields are required.
+// Config is what a [Controller] is made from; all fields but Isolated are required.
 type Config struct {
 	Policies   networkinginformers.NetworkPolicyInformer
 	Pods       coreinformers.PodInformer
@@ -43,6 +43,9 @@ type Config struct {
 	Section    string // of Network
 	Families   []Self // one of each IP family of the cluster
 	Log        *slog.Logger
+	// Isolated refuses every connection from a pod to another machine, whatever the policies allow. Pods still answer
+	// any client.
+	Isolated bool
 }
 
 // Controller keeps the rules equal to the policies. It is a prometheus.Collector as well.
@@ -187,6 +190,9 @@ func (c *Controller) apply(ctx context.Context, _ bool) error {
 func (c *Controller) write(ctx context.Context, m model) error {
 	last, synced := c.last[m.family]
 	want := m.rules()
+	if c.cfg.Isolated {
+		want.Chains["policy-isolation"] = m.isolation()
+	}
 	if !synced || len(last.Chains)+len(want.Chains) > 0 {
 		apply := func() error { return c.cfg.Network.Apply(ctx, m.family, c.cfg.Section, want) }
 		if err := c.ended.change(m, apply); err != nil {

@@ -66,6 +66,15 @@ func (m model) rules() nft.State {
 	return s
 }
 
+// isolation implements [Config.Isolated]. It refuses instead of dropping, so that an application fails at once.
+func (m model) isolation() nft.Chain {
+	leaves := fmt.Sprintf("%s saddr %s %[1]s daddr != %[2]s", m.family, m.cluster)
+	return nft.Chain{
+		Hook:  &nft.Hook{Type: knftables.FilterType, Hook: knftables.ForwardHook, Priority: "3"},
+		Rules: []string{"ct direction reply accept", leaves + " meta l4proto tcp reject with tcp reset", leaves + " reject"},
+	}
+}
+
 func (d direction) reason() refused.Reason {
 	if d == ingress {
 		return refused.Ingress

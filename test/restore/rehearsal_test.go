@@ -13,7 +13,8 @@ import (
 	"github.com/rundigitalplatform/rookery/test/receiver"
 )
 
-// rehearsed has a volume, a load balancer, a heartbeat, and a workload on a share, which has no pod yet.
+// rehearsed has a volume, a load balancer, a heartbeat, and workloads on a share and on the host's network, which
+// have no pods yet.
 const rehearsed = `
 ---
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
@@ -32,6 +33,10 @@ const rehearsed = `
  metadata: {labels: {app: films}}, spec: {nodeSelector: {kubernetes.io/hostname: h2},
   volumes: [{name: nas, nfs: {server: 10.77.0.100, path: /films}}],
   containers: [{name: films, image: "localhost/busybox:1", volumeMounts: [{name: nas, mountPath: /films}]}]}}}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: hub}, spec: {selector: {matchLabels: {app: hub}}, template: {
+ metadata: {labels: {app: hub}}, spec: {nodeSelector: {kubernetes.io/hostname: h2}, hostNetwork: true,
+  terminationGracePeriodSeconds: 1, containers: [{name: hub, image: "localhost/busybox:1", command: [sleep, "86400"]}]}}}}
 ---
 {apiVersion: v1, kind: ConfigMap, metadata: {name: rookery-alerts, namespace: kube-system}, data: {alerts.yaml: '
  {receivers: [{name: hook, webhook: {url: "http://10.77.0.100:8080/alert"}}],
@@ -68,8 +73,12 @@ func TestRehearsal(t *testing.T) {
 
 	verdict := h.sh(t, "h2", restore+"--rehearse")
 	t.Log(verdict)
-	has(t, verdict, "Volumes 1 of 1", "Images 1 of 1", "Workloads 1 of 2", "Held back deployment default/films", "succeeded")
+	has(t, verdict, "Volumes 1 of 1", "Images 1 of 1", "Workloads 1 of 3", "Held back deployment default/films",
+		"Held back deployment default/hub", "succeeded")
 	labtest.HasData(t, h.sh(t, "h2", "rookery exec deployment/web -- cat /data/page"), "saved")
+	const call = "rookery exec deployment/web -- nc -w 3 10.77.0.100 8080 -e true"
+	h.sh(t, "h1", call)
+	has(t, h.refused(t, "h2", call), "refused")
 	has(t, h.refused(t, "h2", "rookery backup promote"), "still answers at 10.77.0.1")
 	const page, api = "curl -fsS -m 4 10.77.0.200:8080/page", "curl -ksS -m 4 https://" + address + ":6443/livez"
 	labtest.Shows(t, l, patience, lab.Client, page, "newer")
@@ -93,6 +102,7 @@ func TestRehearsal(t *testing.T) {
 	has(t, h.sh(t, "h2", "rookery backup promote"), "h2 is the site now")
 	labtest.Shows(t, l, patience, lab.Client, page, "saved")
 	labtest.Shows(t, l, patience, lab.Client, api)
+	h.sh(t, "h2", call)
 	h.sh(t, "h2", "rookery backup schedule --now")
 	labtest.Eventually(t, patience, func() error {
 		if now := h.sh(t, "h2", "ls -A nas"); now == stored || !sentBy("h2") {

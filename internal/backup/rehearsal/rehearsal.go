@@ -29,7 +29,12 @@ type Record struct {
 	Site  Site      `json:"site"`
 	// Pools are the directories of the pools that the restore has created. They end with the rehearsal.
 	Pools []string `json:"pools,omitempty"`
+	// AllowEgress lets pods reach the LAN and the internet.
+	AllowEgress bool `json:"allowEgress,omitempty"`
 }
+
+// Isolated reports whether pods must not reach other machines. It is false for a nil r.
+func (r *Record) Isolated() bool { return r != nil && !r.AllowEgress }
 
 // Read returns nil if the peer in a data directory is no rehearsal. With an error that is not known.
 func Read(dataDir string) (*Record, error) {

@@ -91,9 +91,10 @@ func (r *Record) Remarks() []adminwire.Problem {
 	if r == nil {
 		return nil
 	}
-	return []adminwire.Problem{{
-		ID: "cluster/rehearsal", Severity: adminwire.Remark, Do: Ways,
-		What: "this is a rehearsal of a restore: it takes no address, makes no backups, sends no alerts, follows no " +
-			"Source or image tag, orders no certificates, and mounts no shares",
-	}}
+	what := "this is a rehearsal of a restore: it takes no address, makes no backups, sends no alerts, follows no " +
+		"Source or image tag, orders no certificates, and mounts no shares"
+	if r.Isolated() {
+		what += "; its pods cannot reach the LAN or the internet"
+	}
+	return []adminwire.Problem{{ID: "cluster/rehearsal", Severity: adminwire.Remark, What: what, Do: Ways}}
 }

@@ -38,6 +38,8 @@ type Plan struct {
 	barePods []types.NamespacedName
 	// onShare returns the share that a path must not be written to; "": there is none. nil: any path may be.
 	onShare func(path string) (string, error)
+	// mounted is [mountpoint.Check].
+	mounted func(path string, was ...string) error
 	// createsPool is [Options.CreatesPool].
 	createsPool func(dir string) error
 }
@@ -56,7 +58,8 @@ type Options struct {
 	SecretsKeys []keyring.Key // beside those in the backup
 	// Reviewed: a person reads the plan, and is asked. Otherwise it has nothing that an editor of a namespace can write.
 	Reviewed bool
-	// Rehearsal leaves out the directories that are on a network file system, which the real site may use.
+	// Rehearsal leaves out the directories on a network file system, which the real site may use, and on one that is
+	// not mounted.
 	Rehearsal bool
 	// CreatesPool is told the directory of a pool before that is created; an error prevents it. It may be nil.
 	CreatesPool func(dir string) error
@@ -64,7 +67,7 @@ type Options struct {
 
 // NewPlan changes nothing. b is from [restore.ReadState].
 func NewPlan(ctx context.Context, b *backup.Backup, o Options) (*Plan, error) {
-	p, objects := &Plan{dataDir: o.DataDir, createsPool: o.CreatesPool}, projectdir.Objects{}
+	p, objects := &Plan{dataDir: o.DataDir, mounted: mountpoint.Check, createsPool: o.CreatesPool}, projectdir.Objects{}
 	each := func(obj runtime.Object) {
 		objects.Add(obj)
 		p.noteBarePod(obj)
@@ -77,7 +80,23 @@ func NewPlan(ctx context.Context, b *backup.Backup, o Options) (*Plan, error) {
 		p.onShare = mountpoint.Share
 	}
 	p.choose(objects.Projects(), o.Reviewed, p.occupied)
-	return p, nil
+	return p, p.checkMounts()
+}
+
+// checkMounts fails if the plan would write below the mount point of a disk that is not mounted.
+func (p *Plan) checkMounts() error {
+	for _, one := range p.projects {
+		paths := []string{one.Directory}
+		for _, f := range one.Folders {
+			paths = append(paths, f.Path)
+		}
+		for _, path := range paths {
+			if err := p.mounted(path); errors.As(err, new(mountpoint.Unmounted)) { // the write reports other errors
+				return fmt.Errorf("project %s needs %s, but %w", one.Name, printable.Line(path), err)
+			}
+		}
+	}
+	return nil
 }
 
 // choose decides what is written of each project. occupied tells a folder whose path has somebody's files.
@@ -142,6 +161,9 @@ func (p *Plan) objectionToShare(path string) string {
 		return fmt.Sprintf("it is not known whether it is on a share (%v)", err)
 	case share != "":
 		return "a rehearsal does not write to the share at " + share
+	}
+	if bare, is := errors.AsType[mountpoint.Unmounted](p.mounted(path)); is {
+		return bare.What()
 	}
 	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/internal/compose/projectdir"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -57,6 +58,29 @@ func TestWhatIsWritten(t *testing.T) {
 		leftOut := strings.Join(p.leftOut, "\n")
 		if strings.Join(got, " ") != c.want || !strings.Contains(leftOut, c.leftOut) || (leftOut == "") != (c.leftOut == "") {
 			t.Errorf("%s: it writes %q, and leaves out: %s", name, got, leftOut)
+		}
+	}
+}
+
+func TestNothingIsWrittenBelowABareMountPoint(t *testing.T) {
+	home, disk := t.TempDir(), t.TempDir()
+	for _, tt := range []struct {
+		directory, folder string
+		rehearsal         bool
+	}{{disk, disk, false}, {home, disk, false}, {disk, disk, true}, {home, disk, true}} {
+		p := &Plan{dataDir: "/var/lib/rookery", Contents: &restore.Contents{Backup: &backup.Backup{}}}
+		p.Volumes = []backup.Volume{{Name: "pv"}}
+		p.mounted = func(path string, _ ...string) error { return mountpoint.Check(path, disk) } // as in /etc/fstab
+		if tt.rehearsal {
+			p.onShare = mountpoint.Share
+		}
+		p.choose([]projectdir.Project{{
+			Name: "shop", Peer: "h2", Directory: tt.directory + "/shop", Vouched: true,
+			Folders: []projectdir.Folder{{Entry: folder.Entry{Path: tt.folder + "/data"}, Source: "data", Volume: "pv"}},
+		}}, false, p.occupied)
+		err := p.checkMounts()
+		if (err == nil) != tt.rehearsal || !strings.Contains(fmt.Sprint(err, p.leftOut), disk+" is not mounted") {
+			t.Errorf("%+v: %v; it leaves out %q", tt, err, p.leftOut)
 		}
 	}
 }

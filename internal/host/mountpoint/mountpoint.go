@@ -67,6 +67,16 @@ func Of(dir string, was ...string) (string, error) {
 	return is, nil
 }
 
+// Check returns an [Unmounted] for a path at or below a bare mount point, as [Of] does. A waiver in the mount point
+// counts for all below it.
+func Check(path string, was ...string) error {
+	_, err := Of(path, was...)
+	if bare, is := errors.AsType[Unmounted](err); is {
+		_, err = Of(bare.Point, was...)
+	}
+	return err
+}
+
 // nearest is the innermost of the mount points that has dir.
 func nearest(dir string, points []string) string {
 	found := "/"
