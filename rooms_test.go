@@ -65,6 +65,7 @@ var annexes = map[string][]string{
 	"backup/backuptest":          {"cluster", "volume"},                                                            // an identity and volumes to save
 	"backup/internal/incomplete": {"keyring"},                                                                      // a backup needs the keys of its Secrets
 	"backup/internal/needs":      {"compose"},                                                                      // a project that is down still needs its images
+	"backup/internal/space":      {"blobstore"},                                                                    // measures the destination
 	"backup/rebuild":             {"cluster", "keyring", "raftstore", "volume", "internal/apiserver/accounts"},     // writes all that a first peer has
 	"backup/restore":             {"blobstore", "cluster", "keyring", "raftstore", "rollout", "sharing", "volume"}, // checks each part of a backup
 	"backup/save":                {"blobstore", "volume"},                                                          // stores the files of volumes

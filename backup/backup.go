@@ -135,6 +135,18 @@ func (b *Backup) Write(w io.Writer, key *Key) (err error) {
 	return errors.Join(t.Close(), z.Close(), sealed.Close())
 }
 
+// DataBytes is how much the file will have before compression, as far as that is known.
+func (b *Backup) DataBytes() int64 {
+	bytes := int64(len(b.State))
+	for _, v := range b.inside() {
+		bytes += v.Used
+	}
+	for _, blob := range b.Images.blobs() {
+		bytes += blob.Size
+	}
+	return bytes
+}
+
 // Open returns the file to be read, which the caller closes, and how many bytes are expected at most.
 // key nil: it is not encrypted.
 func (b *Backup) Open(key *Key) (file io.ReadCloser, atMost int64) {

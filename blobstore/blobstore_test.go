@@ -4,11 +4,16 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 )
 
 // TestStores is what each kind of store has to do.
@@ -38,6 +43,26 @@ func TestRemote(t *testing.T) {
 	defer server.Close()
 	conform(t, Remote{Peer: server.Listener.Addr().String(), Path: "/",
 		Do: func(_ string, r *http.Request) (*http.Response, error) { return server.Client().Do(r) }})
+}
+
+func TestALargeFileDoesNotFillTheDisk(t *testing.T) {
+	privileged.Require(t)
+	const size = 128 << 20
+	dir := t.TempDir()
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=", size)); err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Unmount(dir, unix.MNT_DETACH)
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		Serve(Directory(dir), w, r)
+	}))
+	defer server.Close()
+	remote := Remote{Peer: server.Listener.Addr().String(), Path: "/",
+		Do: func(_ string, r *http.Request) (*http.Response, error) { return server.Client().Do(r) }}
+	err := Directory(dir).Put(t.Context(), "large", bytes.NewReader(make([]byte, size-1<<20)), 0)
+	if spare, unknown := Spare(t.Context(), remote); !errors.Is(err, unix.ENOSPC) || spare != size-size/20 {
+		t.Errorf("%v; then %d bytes are spare (%v)", err, spare, unknown)
+	}
 }
 
 func conform(t *testing.T, s Store) {

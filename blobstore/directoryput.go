@@ -15,6 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/durable"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 )
 
 const (
@@ -24,7 +25,8 @@ const (
 	abandoned = time.Hour
 )
 
-// Put implements [Store]. It also deletes the partial files that killed writers have left.
+// Put implements [Store]. It also deletes the partial files that killed writers have left, and fails before a large
+// file fills the disk.
 func (d Directory) Put(ctx context.Context, name string, r io.Reader, _ int64) error {
 	return d.put(ctx, name, r, os.Rename)
 }
@@ -64,7 +66,7 @@ func (d Directory) fill(f *os.File, r io.Reader) error {
 	if err := d.removePartial(info.ModTime().Add(-abandoned)); err != nil { // by the clock of the file system
 		return fmt.Errorf("delete what an earlier write has left: %w", err)
 	}
-	if _, err := io.Copy(f, r); err != nil {
+	if _, err := io.Copy(f, system.WhileSpare(r, string(d))); err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {

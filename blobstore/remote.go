@@ -105,6 +105,9 @@ func Serve(store Store, w http.ResponseWriter, r *http.Request) {
 	default:
 		var all []File
 		if all, err = store.List(ctx); err == nil {
+			if spare, err := Spare(ctx, store); err == nil { // else it is not known
+				w.Header().Set(spareHeader, strconv.FormatInt(spare, 10))
+			}
 			err = json.NewEncoder(w).Encode(all)
 		}
 	}

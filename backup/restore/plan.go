@@ -19,19 +19,22 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // fromAnnotation is on restored claims, completed Jobs and objects with owners. It names the backup, so that a restore
 // that is run again knows what it has begun.
 const fromAnnotation = "rookery.io/restored-from"
 
-// Cluster is the one that is restored into. All fields but TakenHosts are required.
+// Cluster is the one that is restored into. All fields but TakenHosts and Pools are required.
 type Cluster struct {
 	Client  kubernetes.Interface
 	Dynamic dynamic.Interface
 	Kinds   meta.RESTMapper
 	// TakenHosts says, for a person, which hosts of a new Ingress other namespaces hold; nil: that is not asked.
 	TakenHosts func(context.Context, *networkingv1.Ingress) ([]string, error)
+	// Pools lists those of all peers, for their free space; nil: that is not checked.
+	Pools func(context.Context) ([]inventory.Pool, error)
 }
 
 // Request says what to restore.
@@ -126,6 +129,9 @@ func (c Cluster) Plan(ctx context.Context, from *Contents, r Request) (*Plan, er
 		errs = append(errs, p.lockedSecrets(ctx))
 	}
 	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	if err := p.checkSpace(ctx); err != nil {
 		return nil, err
 	}
 	p.warnOfHolders(ctx)

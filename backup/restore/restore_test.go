@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -24,6 +25,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // state has an object in each line, after the resource under which it is stored.
@@ -237,6 +239,19 @@ func TestAClaimOnANASGetsItsDirectoryAgain(t *testing.T) {
 	pv, err := s.Client.CoreV1().PersistentVolumes().Get(t.Context(), "old", metav1.GetOptions{})
 	if err != nil || pv.Spec.PersistentVolumeReclaimPolicy != "Retain" || !slices.Equal(from.volumes.onShares(), []string{"shop/data"}) {
 		t.Errorf("%v, %v, after\n%s", pv, err, rendered(plan))
+	}
+}
+
+func TestFilesThatDoNotFitAreRefused(t *testing.T) {
+	for free, want := range map[int64]string{2048: "<nil>", 1024: "on two has space for 1KiB"} {
+		s := newSite(t)
+		s.Pools = func(context.Context) ([]inventory.Pool, error) {
+			return []inventory.Pool{{Peer: "two", Name: volume.DefaultPool, Size: 1 << 30, Room: free}}, nil
+		}
+		_, err := s.Plan(t.Context(), saved(t, true), Request{Namespace: "shop"})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("with %d bytes: %v", free, err)
+		}
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/internal/incomplete"
+	"github.com/rundigitalplatform/rookery/backup/internal/space"
 	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/blobstore"
@@ -105,6 +106,9 @@ func (s Saver) Save(ctx context.Context, r Request) (*Saved, error) {
 	}
 	if r.Images {
 		b.SaveImages()
+	}
+	if err := space.Check(ctx, store, r.To, b); err != nil {
+		return nil, err
 	}
 	file, atMost := b.Open(key)
 	defer file.Close()

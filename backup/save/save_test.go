@@ -191,6 +191,17 @@ func TestABackupWaitsForAnUpdate(t *testing.T) {
 	})
 }
 
+func TestNothingIsWrittenWithoutSpace(t *testing.T) {
+	dir := t.TempDir()
+	huge := func([]inventory.Volume) ([]backup.Volume, error) {
+		return []backup.Volume{{Name: "pv-a", Claim: "shop/a", Used: 1 << 60}}, nil
+	}
+	_, err := Saver{Cluster: cluster{t: t}, Out: io.Discard}.Save(t.Context(), Request{To: dir, Key: newKey(t), Volumes: huge})
+	if left, _ := os.ReadDir(dir); !strings.Contains(fmt.Sprint(err), "to spare") || len(left) > 0 {
+		t.Errorf("%v, and there is %v", err, left)
+	}
+}
+
 func TestNothingIsWrittenWithoutAKey(t *testing.T) {
 	dir := t.TempDir()
 	_, err := Saver{Cluster: cluster{t: t}, Out: io.Discard}.Save(t.Context(), Request{To: dir, Volumes: every})

@@ -13,6 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/internal/incomplete"
+	"github.com/rundigitalplatform/rookery/backup/internal/space"
 	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
@@ -215,6 +216,9 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 func (s *Scheduler) putVerified(ctx context.Context, store blobstore.Store, b *backup.Backup) (bool, error) {
 	key, err := s.cfg.Settings.Key.ForReadBack()
 	if err != nil {
+		return false, err
+	}
+	if err := space.Check(ctx, store, s.cfg.Settings.To, b); err != nil {
 		return false, err
 	}
 	name := b.Name(key)

@@ -60,6 +60,7 @@ func restorePart(c *cobra.Command, o *restoreOptions, file restore.File, progres
 	if err != nil {
 		return err
 	}
+	cluster.Pools = client.Pools
 	contents, err := o.readRequested(c, file, &request)
 	if err != nil {
 		return err

@@ -119,7 +119,7 @@ func (s *Server) restoration(config *rest.Config, file string, body backupReques
 		return nil, fmt.Errorf("make a client: %w", err)
 	}
 	cluster := restore.Cluster{
-		Client: client, Dynamic: objects,
+		Client: client, Dynamic: objects, Pools: s.cfg.Volumes.Pools,
 		Kinds: restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(client.Discovery())),
 		TakenHosts: func(ctx context.Context, ing *networkingv1.Ingress) ([]string, error) {
 			return ingress.TakenHosts(ctx, client, ing)

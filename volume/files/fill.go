@@ -15,6 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/archive"
@@ -97,7 +98,12 @@ func (v *Volumes) Fill(ctx context.Context, name string, r io.Reader) error {
 	}
 	defer done()
 	if pv.Annotations[volume.AwaitsAnnotation] != "" {
-		return v.fillAwaiting(ctx, pv, func(dir string) error { return unpack(ctx, r, dir) })
+		return v.fillAwaiting(ctx, pv, func(dir string) error {
+			if volume.Kind(pv) == volume.KindLocal && !volume.AwaitsImport(pv) { // a pool keeps its own reserve
+				r = system.WhileSpare(r, dir)
+			}
+			return unpack(ctx, r, dir)
+		})
 	}
 	path, err := v.openToFill(ctx, pv)
 	if err != nil {
