@@ -2,23 +2,23 @@ package copies
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+	"github.com/rundigitalplatform/rookery/volume/session"
 )
 
 // readPrefix begins the names of volumes that are there only while somebody reads them.
 const readPrefix = "read-"
 
 // Now returns the files of a volume as they are at this moment; pods may go on writing.
-// Only its home has them. The caller calls done when it has read them.
+// Only its home has them. The caller calls done, once, when it has read them. In a [session], the moment is that of the
+// first read from the volume's consistency group.
 func (c *Copier) Now(ctx context.Context, name string) (path string, done func() error, err error) {
 	return c.lendToReader(ctx, name, false)
 }
@@ -38,15 +38,27 @@ func (c *Copier) lendToReader(ctx context.Context, name string, readOnly bool) (
 	if err != nil {
 		return "", nil, err
 	}
-	reading := readPrefix + strings.ToLower(rand.Text())
-	done = func() error { return store.Remove(context.WithoutCancel(ctx), reading) }
-	if finder := c.shelf.engine(name).Finder; finder != nil && readOnly {
-		var id string
-		if id, err = cloneSnapshot(ctx, c, store, name, "", reading); err == nil {
-			path, err = finder.Find(reading, id)
+	id := session.Of(ctx)
+	unread := c.sessions.resume(id)
+	if unread[name] == (clone{}) {
+		err = c.cloneForReader(ctx, name, id != "", unread)
+	}
+	own, cloned := unread[name]
+	delete(unread, name)
+	done = func() error {
+		if c.sessions.suspend(id, unread, store, c.cfg.Log); !cloned {
+			return nil
 		}
-	} else if _, err = c.lend(ctx, store, name, "", reading); err == nil {
-		path, err = store.Path(reading)
+		return store.Remove(context.WithoutCancel(ctx), own.name)
+	}
+	switch finder := c.shelf.engine(name).Finder; {
+	case err != nil:
+	case finder != nil && readOnly:
+		path, err = finder.Find(own.name, own.snapshot)
+	default:
+		if err = store.Restore(ctx, own.name, own.snapshot); err == nil {
+			path, err = store.Path(own.name)
+		}
 	}
 	if err != nil {
 		return "", nil, errors.Join(err, done())

@@ -113,6 +113,7 @@ type Copier struct {
 	scrubs   *scrubber
 	journals *journals
 	mirrored *mirrored
+	sessions sessions
 
 	mu    sync.Mutex
 	news  chan struct{} // is closed and replaced after each plan and action

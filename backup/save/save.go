@@ -6,6 +6,7 @@ package save
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"slices"
@@ -22,6 +23,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/session"
 )
 
 // Cluster is the one that is saved.
@@ -166,6 +168,7 @@ func (s Saver) addVolumes(ctx context.Context, b *backup.Backup, r Request) erro
 	if err != nil {
 		return fmt.Errorf("list volumes: %w", err)
 	}
+	ctx = session.With(ctx, rand.Text())
 	byName := map[string]inventory.Volume{}
 	for _, v := range all {
 		byName[v.Name] = v

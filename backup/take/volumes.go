@@ -2,6 +2,7 @@ package take
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/session"
 )
 
 // Volumes are the cluster's own PersistentVolumes, on whichever peer.
@@ -32,6 +34,7 @@ func (t *Taker) AddVolumes(ctx context.Context, b *backup.Backup) error {
 		return fmt.Errorf("list volumes: %w", err)
 	}
 	b.SaveImages()
+	ctx = session.With(ctx, rand.Text())
 	b.Files = func(v backup.Volume) (io.ReadCloser, error) { return t.cfg.Volumes.Archive(ctx, v.Name) }
 	b.Deleted = func(v backup.Volume) (bool, error) { return t.cfg.Volumes.Deleted(ctx, v.Name) }
 	b.Current = func() ([]backup.Volume, error) { return t.cfg.Volumes.List(ctx) }

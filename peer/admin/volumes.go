@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/session"
 )
 
 // Volume is a persistent volume of this cluster's own.
@@ -56,9 +57,13 @@ const leftOutTrailer, readsTrailer = "Rookery-Left-Out", "trailer"
 // clients the connection is broken instead.
 const failureTrailer, readsFailure = "Rookery-Failure", "failure"
 
+// sessionParameter has the [session] of a request for an archive. Earlier versions ignore it.
+const sessionParameter = "session"
+
 // readVolume answers with a tar archive, from the peer that has the volume.
 func (s *Server) readVolume(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("volume")
+	r = r.WithContext(session.With(r.Context(), r.URL.Query().Get(sessionParameter)))
 	home, err := s.Volumes.Home(r.Context(), name)
 	if err != nil {
 		s.reply(w, nil, err)
@@ -152,7 +157,8 @@ func (c *Client) Scrub(ctx context.Context) (all []inventory.Scrub, err error) {
 // ReadVolume returns a tar archive of a volume's files, which the caller closes. Reading fails if it is cut off,
 // and ends with a [damage.LeftOut] if it lacks files.
 func (c *Client) ReadVolume(ctx context.Context, volume string) (io.ReadCloser, error) {
-	resp, err := c.open(ctx, http.MethodGet, "archives/"+url.PathEscape(volume)+"?"+readsTrailer+"&"+readsFailure, nil)
+	query := url.Values{readsTrailer: {""}, readsFailure: {""}, sessionParameter: {session.Of(ctx)}}
+	resp, err := c.open(ctx, http.MethodGet, "archives/"+url.PathEscape(volume)+"?"+query.Encode(), nil)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -17,9 +18,12 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// ForBackup are listed volumes as a backup names them. One that has never had files is left out.
+// ForBackup are listed volumes as a backup names them. One that has never had files is left out. Those of
+// one kind and peer follow each other, as package session requires.
 func ForBackup(listed []admin.Volume) (all []backup.Volume) {
-	for _, v := range listed {
+	for _, v := range slices.SortedStableFunc(slices.Values(listed), func(a, b admin.Volume) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Peer, b.Peer))
+	}) {
 		if !v.Importing && !claims.Staging(v.Claim) {
 			all = append(all, backup.Volume{
 				Name: v.Name, Claim: v.Claim, Alias: v.Alias, Size: v.Bytes, Used: v.Used, Unsettled: v.Unsettled, Damaged: v.Damaged,

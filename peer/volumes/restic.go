@@ -10,6 +10,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/session"
 )
 
 var errNoRestic = errors.New("no restic repository is set: run `rookery backup schedule --restic REPOSITORY`")
@@ -70,7 +71,7 @@ func (v *Volumes) SaveToRestic(ctx context.Context, job restic.Job) (saved resti
 		return home.SaveToRestic(ctx, job)
 	}
 	err = v.withRestic(nil, func(r restic.Repository) error {
-		return v.Files.Visit(ctx, job.Volume, func(dir string, copied bool) (err error) {
+		return v.Files.Visit(session.With(ctx, job.Backup), job.Volume, func(dir string, copied bool) (err error) {
 			source := restic.Source{Dir: dir, Peer: v.cfg.Self, Copied: copied}
 			// A volume that is not in this cache is a local one: the copier would not have found it either.
 			if pv, err := v.Survey.PVs.Get(job.Volume); err == nil && volume.Kind(pv) == volume.KindReplicated {
