@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 )
 
 // Images is what loading and listing images need of this peer.
@@ -92,16 +93,17 @@ func (s *Server) stream(w http.ResponseWriter, res ImageResult) {
 	}
 }
 
-// spool keeps the archive on disk, so that every peer can be sent the whole of it at its own speed.
+// spool keeps the archive on disk, so that every peer can be sent the whole of it at its own speed. It stops before
+// the disk is full, because the cluster's state is on the same disk.
 func (s *Server) spool(body io.Reader) (string, error) {
 	f, err := os.CreateTemp(s.Images.Spool, "image-*.tar")
 	if err != nil {
 		return "", fmt.Errorf("keep the archive for a moment: %w", err)
 	}
-	_, err = io.Copy(f, body)
+	_, err = io.Copy(f, system.WhileSpare(body, s.Images.Spool))
 	if err = errors.Join(err, f.Close()); err != nil {
 		os.Remove(f.Name())
-		return "", fmt.Errorf("keep the archive for a moment: %w", err)
+		return "", fmt.Errorf("store the archive in %s on %s: %w; free space there, or ask another peer", s.Images.Spool, s.Self, err)
 	}
 	return f.Name(), nil
 }
