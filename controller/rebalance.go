@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/localfiles"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/placement/successor"
 	"github.com/rundigitalplatform/rookery/internal/rebalance/driver"
@@ -96,6 +97,7 @@ func cached[T any](informer cache.SharedIndexInformer) (all []*T) {
 
 func (r *rebalancer) facts(ctx context.Context, api kubernetes.Interface) rebalance.Facts {
 	return rebalance.Facts{
+		Written: func(pod *corev1.Pod) (string, error) { return localfiles.Written(ctx, api, pod) },
 		Lacks: func(pod *corev1.Pod) error {
 			missing, err := successor.Missing(ctx, api, successor.Needs(pod))
 			if missing != "" {

@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/carried"
+	"github.com/rundigitalplatform/rookery/internal/objects/localfiles"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/node/stream"
@@ -35,6 +36,7 @@ func (a *Agent) Handler() http.Handler {
 	a.signals(mux)
 	mux.HandleFunc("GET /top/{namespace}/{pod}/{container}", a.onContainer(top))
 	mux.HandleFunc("POST /commit/{namespace}/{pod}/{container}", a.onContainer(commit))
+	mux.HandleFunc("GET "+localfiles.Route+"/{namespace}/{pod}", a.onContainer(written))
 	a.kubelet(mux)
 	return mux
 }

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/objects/localfiles"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -170,8 +171,8 @@ func (r *relief) await(ctx context.Context, w *worker, gone func() bool) {
 	}
 }
 
-// moveOne evicts the first of the pods that another peer can run, unless one is still on its way. It reports whether
-// one is now.
+// moveOne evicts the first of the pods that another peer can run and that lose no files by it, unless one is still on
+// its way. It reports whether one is now.
 func (r *relief) moveOne(ctx context.Context, t eviction.Threshold, pods []eviction.Candidate) bool {
 	if time.Now().Before(r.moveAgain) {
 		return r.moving != nil
@@ -185,7 +186,7 @@ func (r *relief) moveOne(ctx context.Context, t eviction.Threshold, pods []evict
 	defer cancel()
 	for _, c := range pods {
 		w := r.a.worker(c.Pod.UID)
-		if w == nil || w.cameUnderPressure() || ctx.Err() != nil {
+		if w == nil || w.cameUnderPressure() || c.KeepsFiles || localfiles.Volume(c.Pod) != "" || ctx.Err() != nil {
 			continue
 		}
 		to, err := r.a.refuge(ctx, c.Pod)

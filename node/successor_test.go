@@ -63,6 +63,7 @@ func TestPodThatHoldsNothingIsEvictedOnlyForASuccessor(t *testing.T) {
 		"it lacks the image":        {func(n *node, _ *set) { n.Status.Images = nil }, ownedPod, 0},
 		"the template names a node": {func(_ *node, s *set) { s.Spec.Template.Spec.NodeName = "p1" }, ownedPod, 0},
 		"the pod is a Job's":        {nil, strings.Replace(ownedPod, "ReplicaSet", "Job", 1), 0},
+		"it has an emptyDir":        {nil, strings.Replace(ownedPod, "spec: {", "spec: {volumes: [{name: v, emptyDir: {}}], ", 1), 0},
 		"its data is on this host":  {nil, strings.Replace(ownedPod, "spec: {", "spec: {volumes: [{name: v, hostPath: {path: /}}], ", 1), 0},
 	} {
 		t.Run(name, func(t *testing.T) {

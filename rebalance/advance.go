@@ -144,6 +144,9 @@ func (l *Leader) evict(c *cluster, s State, w *workload, old *corev1.Pod) Step {
 	case !w.whole():
 		return Step{}
 	}
+	if err := c.losesFiles(old); err != nil { // it may have written them since the move began
+		return l.end(c, s, Skipped, err.Error())
+	}
 	return Step{Evict: old}
 }
 

@@ -25,6 +25,9 @@ type Facts struct {
 	// Lacks says which Secret or ConfigMap of a running pod is gone, so that no successor could start. It is asked only
 	// just before the pod would be stopped. nil: none is.
 	Lacks func(*corev1.Pod) error
+	// Written returns a file that a Compose container has written outside its volumes, or "". It is asked only about
+	// pods that could otherwise move now. nil: there are no such files.
+	Written func(*corev1.Pod) (path string, _ error)
 }
 
 // cluster is the facts, indexed.
@@ -35,10 +38,12 @@ type cluster struct {
 	workloads map[types.UID]*workload // by the UID of the pods' controller
 	// pods are the active ones by namespace and name, without those in surplus.
 	pods, surplus []*corev1.Pod
+	losses        map[types.UID]error // the results of losesFiles
 }
 
 func index(f Facts) *cluster {
 	c := &cluster{Facts: f, nodes: map[string]*corev1.Node{}, byUID: map[types.UID]*corev1.Pod{}, workloads: workloadsOf(f)}
+	c.losses = map[types.UID]error{}
 	for _, node := range f.Nodes {
 		c.nodes[node.Name] = node
 	}

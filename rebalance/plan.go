@@ -103,11 +103,11 @@ func (p *planner) next() (best Move, found bool) {
 	return best, found
 }
 
-// cost ranks what a move takes: a person, a stop, a copy of a volume, an image, scratch files.
+// cost ranks what a move takes: a person, a stop, a copy of a volume, an image.
 func (p *planner) cost(m Move) (cost int) {
 	image, _ := missingImage(p.pod(m.UID), p.nodes[m.To])
 	uncopied := slices.ContainsFunc(m.Volumes, func(name string) bool { return !copied(p.volume(name), m.To) })
-	for _, takes := range []bool{m.Manual != "", m.Stops != "", uncopied, image != "", m.Scratch != ""} {
+	for _, takes := range []bool{m.Manual != "", m.Stops != "", uncopied, image != ""} {
 		if cost *= 2; takes {
 			cost++
 		}
@@ -136,7 +136,7 @@ func (p *planner) move(pod *corev1.Pod, to string) (Move, error) {
 	}
 	m := Move{Namespace: pod.Namespace, Pod: pod.Name, UID: pod.UID, Owner: ownerOf(pod), Workload: w.name(), From: pod.Spec.NodeName, To: to}
 	m.Stops = p.stops(pod, w, s, to)
-	if m.Scratch = s.scratch; p.restored == nil || p.restored.Node != m.From {
+	if p.restored == nil || p.restored.Node != m.From {
 		m.Manual = manual(w, s, m.Stops != "")
 	}
 	for _, pv := range s.replicated {
@@ -157,7 +157,7 @@ func (p *planner) move(pod *corev1.Pod, to string) (Move, error) {
 	if why := p.busy(pod, w); why != "" {
 		return m, passing(why)
 	}
-	return m, nil
+	return m, p.losesFiles(pod)
 }
 
 // stops says why the pod has to end before its successor starts; "": it does not.

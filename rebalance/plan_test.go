@@ -1,6 +1,7 @@
 package rebalance
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -78,7 +80,18 @@ func database(kind, copies string) setup {
 const (
 	recreate = `spec: {strategy: {type: Recreate}}`
 	emptyDir = `volumes: [{name: tmp, emptyDir: {}}]`
+	inMemory = `volumes: [{name: tmp, emptyDir: {medium: Memory}}]`
 )
+
+// composed makes all pods those of Compose services, about whose files their peers give this answer.
+func composed(written string, err error) setup {
+	return func(w *world) {
+		for _, pod := range w.Pods {
+			pod.Annotations = map[string]string{podoptions.Annotation: `{"containers": {"": {"docker": true}}}`}
+		}
+		w.Written = func(*corev1.Pod) (string, error) { return written, err }
+	}
+}
 
 func TestPlan(t *testing.T) {
 	const toDB = `{topologyKey: host, labelSelector: {matchLabels: {app: db}}}`
@@ -163,10 +176,15 @@ func TestPlan(t *testing.T) {
 		"no stop without image": {setup: web(`containers: [{image: "app:2"}]`, recreate), stays: "does not have the image app:2"},
 		"image was built here":  {setup: web("", recreate, nodeA(`status: {images: [{names: ["localhost/app:latest"]}]}`)), moves: "b>a stops"},
 
-		"hostPath":          {setup: web(`volumes: [{name: dev, hostPath: {path: /dev}}]`, ""), stays: "hostPath"},
-		"emptyDir":          {setup: web(emptyDir, ""), moves: "b>a"},
-		"local volume":      {setup: database("local", ""), stays: "on this machine only"},
-		"replicated volume": {setup: database("replicated", "a"), moves: "b>a stops asked"},
+		"hostPath":              {setup: web(`volumes: [{name: dev, hostPath: {path: /dev}}]`, ""), stays: "hostPath"},
+		"emptyDir":              {setup: web(emptyDir, ""), stays: "delete the files of its volume tmp"},
+		"emptyDir in memory":    {setup: web(inMemory, ""), stays: "its volume tmp"},
+		"ephemeral volume":      {setup: web(`volumes: [{name: tmp, ephemeral: {}}]`, ""), stays: "its volume tmp"},
+		"Compose, with a tmpfs": {setup: web(inMemory, "", composed("", nil)), moves: "b>a"},
+		"Compose, with a file":  {setup: web("", "", composed("/notes", nil)), stays: `outside volumes, such as "/notes"`},
+		"Compose, no answer":    {setup: web("", "", composed("", errors.New("b is too old"))), stays: "b is too old"},
+		"local volume":          {setup: database("local", ""), stays: "on this machine only"},
+		"replicated volume":     {setup: database("replicated", "a"), moves: "b>a stops asked"},
 		"live folder": {stays: "its live folder /data is on this machine", setup: func(w *world) {
 			database("replicated", "a")(w)
 			folder.Status{Peer: "b", Path: "/data", State: folder.Attached}.Set(w.Claims[0])

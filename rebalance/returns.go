@@ -82,12 +82,16 @@ func (l *Leader) nextReturn(c *cluster, free bool) (next *Return, away bool) {
 		}
 	}
 	if next != nil {
-		returns := l.nodes[next.To].returns
+		returns, pause := l.nodes[next.To].returns, returnPause
+		losesFiles := slices.ContainsFunc(moving, func(pod *corev1.Pod) bool { return c.losesFiles(pod) != nil })
+		if losesFiles { // that usually lasts, and each look is a request to a peer
+			pause = max(pause, l.after)
+		}
 		for _, key := range next.claims {
-			returns[key] = attempts{returns[key].begun, l.now.Add(returnPause)}
+			returns[key] = attempts{returns[key].begun, l.now.Add(pause)}
 		}
 		l.reached(l.now.Add(time.Second)) // for the others, if this one is refused
-		if c.lacks(moving...) != nil {
+		if losesFiles || c.lacks(moving...) != nil {
 			return nil, away
 		}
 	}

@@ -55,22 +55,28 @@ func TestAProjectReturnsToItsFolder(t *testing.T) {
 		"in its window": {func(w *world) {
 			patch(w, w.Deployments[0], `metadata: {annotations: {%s: "00:40-00:50"}}`, windowAnnotation)
 		}, "[40m0s]"},
-		"after a restart":              {func(w *world) { patch(w, w.Pods[0], `status: {containerStatuses: [{restartCount: 1}]}`) }, "[7m0s]"},
-		"moved from its former folder": {func(w *world) { w.Volumes[0].Annotations[folder.MovedFromAnnotation] = "c" }, "[5m0s]"},
-		"moved away on purpose":        {func(w *world) { w.Volumes[0].Annotations[folder.MovedFromAnnotation] = "a" }, never},
-		"rebalancing is off":           {func(w *world) { w.leader = NewLeader(0) }, never},
-		"a service opts out":           {func(w *world) { patch(w, w.Deployments[0], `metadata: {annotations: {%s: "off"}}`, Annotation) }, never},
-		"a copy is behind":             {func(w *world) { w.Volumes[1].Annotations[volume.StateAnnotation] = noneInSync }, never},
-		"the peer is cordoned":         {func(w *world) { w.Nodes[0].Spec.Unschedulable = true }, never},
-		"it lacks the image":           {func(w *world) { w.Nodes[0].Status.Images = nil }, never},
-		"it is under pressure":         {func(w *world) { underPressure(w.Nodes[0]) }, never},
-		"it is full":                   {func(w *world) { patch(w, w.Nodes[0], `status: {allocatable: {pods: 1}}`) }, never},
-		"a Secret is gone":             {func(w *world) { w.Lacks = secretIsGone }, never},
-		"a service cannot run there":   {func(w *world) { patch(w, w.Pods[0], `spec: {nodeSelector: {host: b}}`) }, never},
-		"a service is not ready":       {func(w *world) { w.Pods[0].Status.Conditions = nil }, never},
-		"it is under way":              {func(w *world) { w.Volumes[0].Annotations[volume.TargetAnnotation] = "a" }, never},
-		"folders on two peers":         {func(w *world) { folder.Status{Peer: "b", State: folder.Attached}.Set(w.Claims[1]) }, never},
-		"the project is down":          {func(w *world) { folder.Status{Peer: "a", State: folder.Released}.Set(w.Claims[0]) }, never},
+		"after a restart":               {func(w *world) { patch(w, w.Pods[0], `status: {containerStatuses: [{restartCount: 1}]}`) }, "[7m0s]"},
+		"moved from its former folder":  {func(w *world) { w.Volumes[0].Annotations[folder.MovedFromAnnotation] = "c" }, "[5m0s]"},
+		"moved away on purpose":         {func(w *world) { w.Volumes[0].Annotations[folder.MovedFromAnnotation] = "a" }, never},
+		"rebalancing is off":            {func(w *world) { w.leader = NewLeader(0) }, never},
+		"a service opts out":            {func(w *world) { patch(w, w.Deployments[0], `metadata: {annotations: {%s: "off"}}`, Annotation) }, never},
+		"a copy is behind":              {func(w *world) { w.Volumes[1].Annotations[volume.StateAnnotation] = noneInSync }, never},
+		"the peer is cordoned":          {func(w *world) { w.Nodes[0].Spec.Unschedulable = true }, never},
+		"it lacks the image":            {func(w *world) { w.Nodes[0].Status.Images = nil }, never},
+		"it is under pressure":          {func(w *world) { underPressure(w.Nodes[0]) }, never},
+		"it is full":                    {func(w *world) { patch(w, w.Nodes[0], `status: {allocatable: {pods: 1}}`) }, never},
+		"a service has written nothing": {composed("", nil), "[5m0s]"},
+		"a service has written a file":  {composed("/notes", nil), never},
+		"a service has an emptyDir": {func(w *world) {
+			tmp := w.template("", emptyDir).Spec.Volumes
+			w.Pods[0].Spec.Volumes = append(w.Pods[0].Spec.Volumes, tmp...)
+		}, never},
+		"a Secret is gone":           {func(w *world) { w.Lacks = secretIsGone }, never},
+		"a service cannot run there": {func(w *world) { patch(w, w.Pods[0], `spec: {nodeSelector: {host: b}}`) }, never},
+		"a service is not ready":     {func(w *world) { w.Pods[0].Status.Conditions = nil }, never},
+		"it is under way":            {func(w *world) { w.Volumes[0].Annotations[volume.TargetAnnotation] = "a" }, never},
+		"folders on two peers":       {func(w *world) { folder.Status{Peer: "b", State: folder.Attached}.Set(w.Claims[1]) }, never},
+		"the project is down":        {func(w *world) { folder.Status{Peer: "a", State: folder.Released}.Set(w.Claims[0]) }, never},
 	} {
 		w := failedOver(t)
 		c.change(w)

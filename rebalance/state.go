@@ -29,8 +29,6 @@ type Move struct {
 	Stops string `json:"stops,omitempty"`
 	// Manual is why only `rookery rebalance` makes this move; "": the leader does it by itself, too.
 	Manual string `json:"manual,omitempty"`
-	// Scratch names an emptyDir or ephemeral volume, which starts empty; "": the pod has none.
-	Scratch string `json:"scratch,omitempty"`
 	// Volumes are the replicated PersistentVolumes that go with the pod.
 	Volumes []string `json:"volumes,omitempty"`
 }

@@ -18,7 +18,6 @@ import (
 type storage struct {
 	fixed      string // why the pod never moves
 	oneWriter  string // a claim that one machine at a time may have
-	scratch    string // a volume that ends with the pod
 	replicated []*corev1.PersistentVolume
 }
 
@@ -27,8 +26,6 @@ func (c *cluster) storageOf(pod *corev1.Pod) (s storage) {
 		switch {
 		case v.HostPath != nil:
 			s.fixed = fmt.Sprintf("its hostPath volume %s is on this machine", v.Name)
-		case v.Ephemeral != nil, v.EmptyDir != nil:
-			s.scratch = v.Name
 		case claimref.Named(&v) != "":
 			c.addClaim(&s, pod, claimref.Named(&v))
 		}

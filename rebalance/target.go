@@ -42,8 +42,8 @@ func (c *cluster) lacks(pods ...*corev1.Pod) error {
 	return nil
 }
 
-// ReturnObstacle says why the pods that use a claim, or share volumes with these, could not start on a node. It is nil if
-// they could. Of the facts it needs only the nodes, pods, claims and volumes.
+// ReturnObstacle says why the pods that use a claim, or share volumes with these, could not start on a node, or
+// would lose files. It is nil otherwise. Of the facts it needs only the nodes, pods, claims and volumes.
 func ReturnObstacle(f Facts, claim *corev1.PersistentVolumeClaim, to string) error {
 	c := index(f)
 	_, pods := c.groupOf(claim.Namespace + "/" + claim.Name)
@@ -51,6 +51,9 @@ func ReturnObstacle(f Facts, claim *corev1.PersistentVolumeClaim, to string) err
 	for _, pod := range pods {
 		if err := c.startsOn(site, pod, to); err != nil {
 			return fmt.Errorf("pod %s could not start there: %w", pod.Name, err)
+		}
+		if err := c.losesFiles(pod); err != nil {
+			return fmt.Errorf("pod %s stays: %w", pod.Name, err)
 		}
 		site.Move(pod, to)
 	}

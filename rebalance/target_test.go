@@ -65,3 +65,12 @@ func TestReturnObstacle(t *testing.T) {
 		}
 	}
 }
+
+func TestAFileWrittenDuringAMoveCancelsIt(t *testing.T) {
+	w := newWorld(t)
+	web("", "", composed("", nil))(w)
+	w.until(func() bool { return w.state().Active != nil })
+	w.Written = func(*corev1.Pod) (string, error) { return "/notes", nil }
+	w.pass(time.Hour)
+	w.expect("0,2,1+0")
+}

@@ -130,9 +130,6 @@ func printRebalancePlan(out io.Writer, state rebalance.State, moves []rebalance.
 		if m.Manual != "" {
 			stops += "; " + m.Manual
 		}
-		if m.Scratch != "" {
-			stops += "; its volume " + m.Scratch + " starts empty"
-		}
 		fmt.Fprintf(w, "%s/%s\t%s\t%s\t%s\n", m.Namespace, m.Pod, m.From, m.To, cli.Printable(stops))
 	}
 	if len(stays) > 0 {

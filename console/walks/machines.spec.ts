@@ -122,7 +122,7 @@ test("drains a machine with a budget and a volume, while no tab is open", { tag:
 });
 
 test("rebalances by the plan that it shows", { tag: "@fault" }, async ({ admin, namespace, apply }) => {
-  await startOnH3(namespace, 3, () => apply(deployment("web", 3, "emptyDir: {}")));
+  await startOnH3(namespace, 3, () => apply(deployment("web", 3, "configMap: {name: kube-root-ca.crt}")));
   await admin.goto("#/machines");
   await admin.getByRole("link", { name: "Rebalance" }).click();
   await expect(admin.getByRole("table", { name: "Plan" }).getByRole("row").filter({ hasText: namespace })).toHaveCount(2);

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/pointers"
+	"github.com/rundigitalplatform/rookery/internal/objects/localfiles"
 	"github.com/rundigitalplatform/rookery/rebalance"
 )
 
@@ -28,6 +30,8 @@ func Facts(ctx context.Context, client kubernetes.Interface) (rebalance.Facts, e
 		return rebalance.Facts{}, fmt.Errorf("read the cluster's workloads: %w", err)
 	}
 	return rebalance.Facts{
+		Written: func(pod *corev1.Pod) (string, error) { return localfiles.Written(ctx, client, pod) },
+
 		Nodes: pointers.To(nodes.Items), Pods: pointers.To(pods.Items),
 		Claims: pointers.To(claims.Items), Volumes: pointers.To(volumes.Items),
 		Deployments: pointers.To(deployments.Items), ReplicaSets: pointers.To(sets.Items),

@@ -99,7 +99,8 @@ func moveAVolume(t *testing.T, c *labtest.Cluster) {
 	labtest.Shows(t, c.Lab, labtest.Patience, "h1", "rookery exec db-0 -- cat /data/log", "started\nstarted")
 }
 
-// A project returns to its folder after a drain, but not after a move. The drain waits for an open file.
+// A project returns to its folder after a drain, but not after a move, nor with a file outside its volumes. The drain
+// waits for an open file.
 func returnToAFolder(t *testing.T, c *labtest.Cluster) {
 	const file = `services: {app: {image: "localhost/busybox:1", restart: always, stop_grace_period: 0s, volumes: ["./data:/data"],
   command: [sh, -c, "echo started >>/data/log; exec sleep infinity"]}}`
@@ -118,7 +119,9 @@ until grep "bash ($$)" said; do kill -0 $!; sleep 0.2 3<&-; done; at h1; exec 3<
 	do(`rookery volumes move ./data h2 | grep 'does not return'; at h2`)
 	time.Sleep(10 * time.Second) // five times rebalance-after
 	labtest.Shows(t, c.Lab, 0, "h1", "rookery -n home get pods -o wide", " h2 ")
-	do(`rookery annotate pv --all rookery.io/moved-from-; at h1; bound`)
+	do(`rookery compose -p home exec -T app touch /note; rookery annotate pv --all rookery.io/moved-from-`)
+	time.Sleep(10 * time.Second)
+	do(`rookery compose -p home exec -T app rm /note; at h1; bound`)
 	defer labtest.NoRetry(t)
 	labtest.HasData(t, do(`grep -c started data/log`), "5")
 	do(`rookery compose -p home down`)

@@ -24,7 +24,6 @@ interface Move {
   to: string;
   stops?: string;
   manual?: string;
-  scratch?: string;
 }
 
 type Result = Move & { outcome: "moved" | "skipped" | "failed"; why?: string };
@@ -75,19 +74,18 @@ export function Rebalance() {
   );
 }
 
-function planned({ stops, manual, scratch }: Move): State {
-  const detail = [stops, manual, scratch && `its volume ${scratch} starts empty`].filter(Boolean).join("; ");
+function planned({ stops, manual }: Move): State {
+  const detail = [stops, manual].filter(Boolean).join("; ");
   return stops ? { text: "Stops meanwhile", tone: "warn", detail } : { text: "Keeps serving", tone: "good", detail };
 }
 
 function Plan({ plan: { moves, stays = [], failures = [] }, may }: { plan: Rebalancing; may: boolean }) {
-  const stopping = moves.filter((move) => move.stops).length, scratch = moves.filter((move) => move.scratch).length;
+  const stopping = moves.filter((move) => move.stops).length;
   const ask = () => {
     confirmThen({
       title: `Move ${count(moves.length, "pod")}?`,
       action: "Move",
-      body: (stopping > 0 ? `${stopping} of them will stop meanwhile.` : "Each one's successor is Ready before it ends.") +
-        (scratch > 0 ? ` The temporary files of ${count(scratch, "pod")} are lost, as in an update.` : ""),
+      body: stopping > 0 ? `${stopping} of them will stop meanwhile.` : "Each one's successor is Ready before it ends.",
       run: () => post(path, { moves: moves.map(({ uid, to }) => ({ uid, to })) }),
     });
   };
