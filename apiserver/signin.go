@@ -88,7 +88,7 @@ func (s *Server) beginSignIn(w http.ResponseWriter, r *http.Request) (SignInBegu
 
 func (s *Server) finishSignIn(w http.ResponseWriter, r *http.Request) (SessionToken, error) {
 	var answer signin.Answer
-	if err := json.NewDecoder(r.Body).Decode(&answer); err != nil {
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSignInBytes)).Decode(&answer); err != nil {
 		return SessionToken{}, apierrors.NewBadRequest(fmt.Sprintf("the issuer's answer is not readable: %v", err))
 	}
 	kept := ""
