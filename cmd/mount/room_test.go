@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/mirror"
+	"github.com/rundigitalplatform/rookery/internal/dev/deepdir"
 	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
@@ -77,5 +78,27 @@ func TestMoveDeletesOnlyWhatItHasCopied(t *testing.T) {
 		if left := shell(t, dir, "cat volume/d/f other"); err == nil || left != "data" {
 			t.Errorf("%s: %q is left, %v", damage, left, err)
 		}
+	}
+}
+
+func TestLongPathsAreMirroredTrimmedAndMoved(t *testing.T) {
+	dir := inMemory(t, t.TempDir())
+	shell(t, dir, "mkdir volume hidden")
+	volume, hidden, deep := open(t, dir+"/volume"), open(t, dir+"/hidden"), deepdir.Make(t, dir+"/volume")
+	shell(t, deep, "echo data >file; ln file link; touch deleted")
+	must(t, mirror.Run(volume, hidden, 0))
+	shell(t, deep, "rm deleted")
+	_, err := mirror.Trim(hidden, volume, fingerprint(t, hidden.Name()))
+	must(t, err)
+	copied := deepdir.Make(t, hidden.Name())
+	if got := shell(t, copied, "ls"); got != "file link" {
+		t.Errorf("the trim has left %q", got)
+	}
+	must(t, mirror.Outline(volume, hidden))
+	left, err := mirror.Move(volume, hidden, 1<<20)
+	must(t, err)
+	got := shell(t, copied, "cat file; stat -c %h link") + shell(t, dir, "ls -A volume")
+	if left != mountwire.Done || got != "data 2" {
+		t.Errorf("the move ends with %q, and gives %q", left, got)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
 )
 
 // maxCompared bounds the files of one folder that are compared through the API, where each takes a request or two.
@@ -74,7 +74,7 @@ func (p *Project) refuseLostEdits(ctx context.Context, copies []twin) error {
 // is older than the claim or its file does not count.
 func (p *Project) firstUnsent(ctx context.Context, t twin, onlyEdits bool) (found string, err error) {
 	count := 0
-	err = filepath.WalkDir(t.Path, func(name string, entry fs.DirEntry, err error) error {
+	err = longpath.Walk(t.Path, func(name string, entry longpath.Entry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return err
 		} else if info, err := entry.Info(); err != nil || onlyEdits && info.ModTime().Before(t.since) {
@@ -86,7 +86,7 @@ func (p *Project) firstUnsent(ctx context.Context, t twin, onlyEdits bool) (foun
 		if t.File {
 			below = compose.ClaimedFile
 		}
-		sent, err := isSent(ctx, name, onlyEdits, func() *rest.Request {
+		sent, err := isSent(ctx, entry.Short, onlyEdits, func() *rest.Request {
 			route := p.api.CoreV1().RESTClient().Get().AbsPath("rookery", "v1").Namespace(p.Namespace).Resource("files")
 			return route.Name(t.Claim).Param("path", below)
 		})

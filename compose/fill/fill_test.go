@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/dev/deepdir"
 	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -291,5 +292,19 @@ func TestWhatDoesNotFitIsRefusedBeforeTheCopy(t *testing.T) {
 		if err := f.Prepare(t.Context(), plan, nil); err != nil || len(plan.Findings) != refused {
 			t.Errorf("with room for %d bytes: %v, %v", room, plan.Findings, err)
 		}
+	}
+}
+
+func TestLongPathsAreCopied(t *testing.T) {
+	s := newSite(t, volume.AwaitImport)
+	s.write("a", "")
+	if err := os.WriteFile(deepdir.Make(t, s.source)+"/file", []byte("data"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if findings, err := s.up(); err != nil || len(findings) > 0 {
+		t.Fatal(findings, err)
+	}
+	if text, err := os.ReadFile(deepdir.Make(t, s.files) + "/file"); string(text) != "data" {
+		t.Errorf("the volume has %q, %v", text, err)
 	}
 }

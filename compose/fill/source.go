@@ -19,13 +19,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 )
 
 // walk calls each for a source and all below it, by name, with the path from the source. A link to the source is
 // followed, and no other. A source that is missing has nothing.
-func walk(source string, each func(path, relative string, entry fs.DirEntry) error) error {
+func walk(source string, each func(path, relative string, entry longpath.Entry) error) error {
 	root, err := filepath.EvalSymlinks(source)
 	if errors.Is(err, fs.ErrNotExist) {
 		return missing(source)
@@ -33,7 +34,7 @@ func walk(source string, each func(path, relative string, entry fs.DirEntry) err
 	if err != nil {
 		return err
 	}
-	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+	return longpath.Walk(root, func(path string, entry longpath.Entry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -73,7 +74,7 @@ type summary struct {
 
 func look(source string) (s summary, err error) {
 	hash := sha256.New()
-	err = walk(source, func(_, relative string, entry fs.DirEntry) error {
+	err = walk(source, func(_, relative string, entry longpath.Entry) error {
 		if s.partial = s.entries == lookedAt; s.partial {
 			return fs.SkipAll
 		}
@@ -120,12 +121,12 @@ func (e coverError) Error() string {
 // takes at least: holes and further hard links take nothing.
 func readable(ctx context.Context, source string) (bytes int64, err error) {
 	linked := map[[2]uint64]bool{}
-	err = walk(source, func(path, relative string, entry fs.DirEntry) error {
+	err = walk(source, func(path, relative string, entry longpath.Entry) error {
 		if entry.Name() == folder.Notice && !strings.Contains(relative, ".rookery-kept-") { // else the user has set it aside
 			return coverError{filepath.Dir(path)}
 		}
 		if entry.Type().IsRegular() {
-			if err := unix.Faccessat(unix.AT_FDCWD, path, unix.R_OK, unix.AT_EACCESS); err != nil {
+			if err := unix.Faccessat(unix.AT_FDCWD, entry.Short, unix.R_OK, unix.AT_EACCESS); err != nil {
 				return &fs.PathError{Op: "read", Path: path, Err: err}
 			}
 			info, err := entry.Info()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
 )
 
 // packUnpacked is pack for files that a program has unpacked for itself. They belong to root, as in a clone by root,
@@ -79,10 +80,10 @@ func (f Filler) look(source string) (summary, error) {
 		return summary{fingerprint: empty}, nil
 	}
 	hash := sha256.New()
-	err = walk(source, func(path, relative string, entry fs.DirEntry) (err error) {
+	err = walk(source, func(_, relative string, entry longpath.Entry) (err error) {
 		var content []byte
 		if entry.Type().IsRegular() {
-			content, err = os.ReadFile(path)
+			content, err = os.ReadFile(entry.Short)
 		}
 		fmt.Fprintf(hash, "%q %x\n", relative, sha256.Sum256(content))
 		return err

@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -22,7 +22,7 @@ func Of(ctx context.Context, path string) (runtime.Space, error) {
 	var device uint64
 	type file struct{ device, inode uint64 }
 	links := map[file]bool{}
-	err := filepath.WalkDir(path, func(at string, entry fs.DirEntry, err error) error {
+	err := longpath.Walk(path, func(at string, entry longpath.Entry, err error) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

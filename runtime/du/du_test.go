@@ -5,9 +5,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/deepdir"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -82,5 +84,14 @@ func TestOf(t *testing.T) {
 	cancel()
 	if _, err := Of(ctx, dir); !errors.Is(err, context.Canceled) {
 		t.Errorf("a call that has ended: %v", err)
+	}
+}
+
+func TestOfLongPaths(t *testing.T) {
+	top := t.TempDir()
+	deepdir.Make(t, top)
+	want := int64(strings.Count(deepdir.Path(), "/") + 2)
+	if got, err := Of(t.Context(), top); err != nil || got.Inodes != want {
+		t.Errorf("got %+v, %v; want %d inodes", got, err, want)
 	}
 }

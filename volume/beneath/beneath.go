@@ -37,7 +37,7 @@ func (d *Dir) Close() error { return d.f.Close() }
 // On calls do with what is at a path of any length, "" being the directory itself. The descriptor refers to it
 // (O_PATH) and does not open it; it may be a symbolic link.
 func (d *Dir) On(path string, do func(fd int) error) error {
-	fd, err := resolve(int(d.f.Fd()), path)
+	fd, err := Resolve(int(d.f.Fd()), path)
 	if err != nil {
 		return err
 	}
@@ -45,8 +45,9 @@ func (d *Dir) On(path string, do func(fd int) error) error {
 	return do(fd)
 }
 
-// resolve takes a path in pieces that the kernel accepts.
-func resolve(dir int, path string) (int, error) {
+// Resolve returns an O_PATH descriptor of a path of any length below dir, which the caller closes. It follows no symbolic
+// link, and fails with EXDEV at a mount point.
+func Resolve(dir int, path string) (int, error) {
 	how := &unix.OpenHow{
 		Flags:   unix.O_PATH | unix.O_CLOEXEC,
 		Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_MAGICLINKS | unix.RESOLVE_NO_XDEV,

@@ -13,6 +13,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
 )
 
 // Files belong to a project, a number, and ext4 and XFS can limit how much the files of one take. Each
@@ -117,9 +119,9 @@ func unlimit(at string) error {
 // join gives a directory and all that is in it to a project. What is neither a file nor a directory takes no
 // room, and keeps the project that it has.
 func join(dir string, id uint32) error {
-	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+	err := longpath.Walk(dir, func(_ string, entry longpath.Entry, err error) error {
 		if err == nil && (entry.IsDir() || entry.Type().IsRegular()) {
-			err = move(path, id, entry.IsDir())
+			err = move(entry.Short, id, entry.IsDir())
 		}
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ELOOP) { // a pod uses it, and has deleted or replaced it
 			return nil

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
@@ -166,9 +167,9 @@ const small = 50 << 20
 func (m *Machine) Unfit(path string, absolute bool) (why string, err error) {
 	size, linked := int64(0), map[uint64]bool{}
 	var pool *folder.Pool
-	err = filepath.WalkDir(path, func(name string, entry fs.DirEntry, err error) error {
+	err = longpath.Walk(path, func(name string, entry longpath.Entry, err error) error {
 		var stat unix.Stat_t
-		if err := cmp.Or(err, unix.Lstat(name, &stat)); errors.Is(err, fs.ErrNotExist) || linked[stat.Ino] {
+		if err := cmp.Or(err, unix.Lstat(entry.Short, &stat)); errors.Is(err, fs.ErrNotExist) || linked[stat.Ino] {
 			return nil
 		} else if err != nil {
 			return err

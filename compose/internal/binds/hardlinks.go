@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"maps"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
@@ -133,9 +133,9 @@ func (files linkedFiles) add(dir string, all bool) error {
 	if err := unix.Lstat(dir, &top); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+	return longpath.Walk(dir, func(name string, entry longpath.Entry, err error) error {
 		var stat unix.Stat_t
-		switch err := cmp.Or(err, unix.Lstat(name, &stat)); {
+		switch err := cmp.Or(err, unix.Lstat(entry.Short, &stat)); {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			return fmt.Errorf("look for hard links in %s: %w", name, err)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/internal/dev/deepdir"
 )
 
 func TestHardLinks(t *testing.T) {
@@ -39,5 +41,19 @@ func TestHardLinks(t *testing.T) {
 		if err != nil || strings.Join(got.Dirs, " ") != tt.dirs || got.Files != tt.files || got.Bytes > int64(tt.files)<<17 {
 			t.Errorf("%s beside %s: %#v, %v", tt.copied, tt.staying, got, err)
 		}
+	}
+}
+
+func TestLongPathsAreExamined(t *testing.T) {
+	a, b := t.TempDir(), t.TempDir()
+	file := deepdir.Make(t, a) + "/file"
+	if err := errors.Join(os.WriteFile(file, nil, 0o644), os.Link(file, b+"/link")); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := new(Machine).HardLinks([]string{a, b}, nil); err != nil || got.Files != 1 {
+		t.Errorf("the hard links are %#v, %v", got, err)
+	}
+	if why, err := new(Machine).Unfit(a, false); why != "" || err != nil {
+		t.Errorf("the folder is not replicated: %q, %v", why, err)
 	}
 }

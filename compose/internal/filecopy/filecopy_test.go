@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/dev/deepdir"
 	"github.com/rundigitalplatform/rookery/internal/volume/filetools"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 )
@@ -150,5 +151,17 @@ func TestACopyThatIsCutOffLeavesWhatWasThere(t *testing.T) {
 	}
 	if got := sh(t, "find full empty -type f; cat full/f"); got != "full/f\nold\n" {
 		t.Errorf("it leaves %.80q", got)
+	}
+}
+
+func TestLongPathsAreCopiedOut(t *testing.T) {
+	dir := enter(t)
+	sh(t, "echo data >"+deepdir.Make(t, "src")+"/file")
+	owner := &archive.Owner{UID: os.Geteuid(), GID: os.Getegid()}
+	if err := Out(t.Context(), scratch{}, dir+"src", "new", owner); err != nil {
+		t.Fatal(err)
+	}
+	if got := sh(t, "cat "+deepdir.Make(t, "new")+"/file"); got != "data\n" {
+		t.Errorf("the copy has %q", got)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 )
 
@@ -31,7 +32,7 @@ func Out(ctx context.Context, c Container, source, destination string, owner *ar
 	}
 	err = fetch(ctx, c, source, io.Discard, func(r io.Reader) error { return archive.Unpack(ctx, r, files, owner) })
 	if err == nil && owner != nil && os.Geteuid() == 0 {
-		err = filepath.WalkDir(files, dropPrivileges)
+		err = longpath.Walk(files, dropPrivileges)
 	}
 	if err != nil {
 		return err
@@ -53,13 +54,13 @@ func Out(ctx context.Context, c Container, source, destination string, owner *ar
 }
 
 // dropPrivileges keeps root from unpacking what would give a container's user rights on this machine.
-func dropPrivileges(path string, entry fs.DirEntry, err error) error {
+func dropPrivileges(_ string, entry longpath.Entry, err error) error {
 	if err != nil {
 		return err
 	} else if entry.Type()&fs.ModeDevice != 0 {
 		return fmt.Errorf("%q is a device: add --archive if you trust the container", entry.Name())
 	} else if entry.Type().IsRegular() {
-		return os.Lchown(path, -1, -1) // the kernel takes a program's setuid and setgid bits and its capabilities
+		return os.Lchown(entry.Short, -1, -1) // the kernel takes a program's setuid and setgid bits and its capabilities
 	}
 	return nil
 }
@@ -114,6 +115,12 @@ func mergeContents(from, to string) error {
 	if err := os.Chmod(from, 0o700); err != nil {
 		return err
 	}
+	return longpath.Within(from, func(from string) error {
+		return longpath.Within(to, func(to string) error { return mergeEntries(from, to) })
+	})
+}
+
+func mergeEntries(from, to string) error {
 	entries, err := os.ReadDir(from)
 	for _, entry := range entries {
 		if err == nil {
@@ -125,9 +132,9 @@ func mergeContents(from, to string) error {
 
 // discard removes a tree, also one with read-only directories.
 func discard(dir string) error {
-	err := filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
+	err := longpath.Walk(dir, func(_ string, entry longpath.Entry, err error) error {
 		if err == nil && entry.IsDir() {
-			return os.Chmod(name, 0o700)
+			return os.Chmod(entry.Short, 0o700)
 		}
 		return err
 	})

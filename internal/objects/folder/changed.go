@@ -3,10 +3,11 @@ package folder
 import (
 	"errors"
 	"io/fs"
-	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
 )
 
 // Span is the time over which a file, or a directory and all in it, was written.
@@ -23,7 +24,7 @@ func SpanOf(path string) (s Span, _ error) {
 	if unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BTIME, &top) == nil && top.Mask&unix.STATX_BTIME != 0 {
 		s.First = time.Unix(top.Btime.Sec, int64(top.Btime.Nsec))
 	}
-	err := filepath.WalkDir(path, func(_ string, entry fs.DirEntry, err error) error {
+	err := longpath.Walk(path, func(_ string, entry longpath.Entry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
 			info, err = entry.Info()

@@ -65,12 +65,9 @@ func named(path string, err error) error {
 	return fileError{path, err}
 }
 
-// with calls do with what is at a name below the directory, unless nothing is.
+// with calls do with what is at a path of any length below the directory, unless nothing is.
 func (e *entry) with(name string, do func(*entry) error) error {
-	fd, err := unix.Openat2(e.fd, name, &unix.OpenHow{
-		Flags:   unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC,
-		Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_XDEV,
-	})
+	fd, err := beneath.Resolve(e.fd, name)
 	child := &entry{fd: fd, path: path.Join(e.path, name)}
 	switch err {
 	case unix.ENOENT:
