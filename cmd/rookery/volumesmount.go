@@ -39,7 +39,7 @@ go on using them. The mount stays in the background until umount, and hides what
 has until then. It follows the volume through moves and failovers. While the volume cannot be
 reached, programs get the error "Host is down".
 
-File locks hold between the mount and the pods. SQLite in WAL mode does not work through it.
+File locks hold between the mount and the pods. SQLite in WAL mode can only read through it.
 ` + claimNames,
 		Example: `  rookery volumes mount shop/data /mnt/data
   rookery volumes mount --snapshot shop/before-upgrade /mnt/old`}

@@ -72,8 +72,8 @@ func (c comparison) remoteFolders() (all []admin.Problem) {
 		}
 		all = append(all, c.about("claim", claim, admin.Problem{
 			ID: "remote", Severity: admin.Remark,
-			What: fmt.Sprintf("is on %s, so %s:%s is a network mount: slower, and without SQLite's WAL mode, "+
-				"inotify and sockets", volume.Home(pv), f.Peer, f.Path) + c.returnObstacle(claim, f.Peer),
+			What: fmt.Sprintf("is on %s, so %s:%s is a network mount: slower, read-only for SQLite in WAL mode, "+
+				"and without inotify and sockets", volume.Home(pv), f.Peer, f.Path) + c.returnObstacle(claim, f.Peer),
 			Do: fmt.Sprintf(how+": `rookery volumes move %s %[1]s`", f.Peer, alias.Name(claim)),
 		}))
 	}

@@ -16,22 +16,23 @@ import (
 type file struct {
 	handle uint64
 	flags  uint32
-	whole  *answer  // of its opening, if that has all its data
-	opened *session // nil until it is
-	lost   bool     // a lock of it has ended with its session; guarded by the node's mu
+	whole  *answer   // of its opening, if that has all its data
+	opened *session  // nil until it is
+	lost   bool      // a lock of it has ended with its session; guarded by the node's mu
+	index  *walIndex // nil unless SQLite has opened it as that
 }
 
 func (n *node) newFile(flags uint32) *file { return &file{handle: n.link.handles.Add(1), flags: flags} }
 
 // opened notes a file, and returns how the kernel is to treat it.
 //
-// An append bypasses the cache, because pods append too. So does SQLite's WAL index, which makes a shared mmap of it
-// fail: that memory would not be the pod's, and the database would be corrupted.
+// An append bypasses the cache, because pods append too. So does a WAL index that was not recognized as one, which makes
+// a shared mmap of it fail: that memory would not be the pod's, and the database would be corrupted.
 func (n *node) opened(f *file, name string) uint32 {
 	n.link.use(1)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.files = append(n.files, f); f.flags&unix.O_APPEND != 0 || strings.HasSuffix(name, "-shm") {
+	if n.files = append(n.files, f); f.flags&unix.O_APPEND != 0 || strings.HasSuffix(name, indexSuffix) && f.index == nil {
 		return fuse.FOPEN_DIRECT_IO
 	}
 	return 0
@@ -47,13 +48,18 @@ func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, sys
 		n.link.release(f)
 		return nil, 0, errLiveWAL
 	}
+	name, dir := n.Parent()
+	if dir != nil {
+		if errno := dir.Operations().(*node).admitIndex(f, name); errno != 0 {
+			return nil, 0, errno
+		}
+	}
 	if before == nil || a.Attr != before.Attr || a.Attr.Nlink > 1 { // the kernel would cut new data off at the old size
 		_ = n.NotifyContent(-1, 0) // it fails if nothing is cached
 	}
-	if uint64(len(a.data)) == a.Attr.Size {
+	if uint64(len(a.data)) == a.Attr.Size && f.index == nil {
 		f.whole = a
 	}
-	name, _ := n.Parent()
 	return f, n.opened(f, name), 0
 }
 
@@ -65,6 +71,9 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	if errno == unix.EEXIST && flags&unix.O_EXCL == 0 {
 		errno = unix.ESTALE // a pod was faster: the kernel looks again, and opens that file
 	}
+	if errno == 0 {
+		errno = n.admitIndex(f, name) // an empty index stays, for SQLite's next try
+	}
 	if errno != 0 {
 		return nil, nil, 0, errno
 	}
@@ -72,6 +81,9 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 }
 
 func (n *node) Read(_ context.Context, f fs.FileHandle, dest []byte, offset int64) (fuse.ReadResult, syscall.Errno) {
+	if f.(*file).index != nil && offset == 0 {
+		return n.readIndexHead(f.(*file), dest)
+	}
 	if a := f.(*file).whole; a != nil && offset < int64(len(a.data)) && a.fresh() && a.Attr == n.latest().Attr {
 		return fuse.ReadResultData(dest[:copy(dest, a.data[offset:])]), 0
 	}

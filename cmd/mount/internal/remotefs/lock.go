@@ -88,16 +88,27 @@ func (n *node) Getlk(_ context.Context, f fs.FileHandle, id uint64, lock *fuse.F
 }
 
 func (n *node) Setlk(_ context.Context, f fs.FileHandle, id uint64, lock *fuse.FileLock, flags uint32) syscall.Errno {
-	o := owner{id, flags}
-	owned := func(h holder) bool { return h.owner == o }
 	n.locking.Lock()
 	defer n.locking.Unlock()
+	if open, is := f.(*file); is && open.index != nil && isReadMark(lock) {
+		return n.setReadMark(open, owner{id, flags}, lock)
+	}
+	errno := n.setLock(f, owner{id, flags}, lock)
+	if errno == 0 && lock.Typ != unix.F_UNLCK {
+		n.invalidate()
+	}
+	return errno
+}
+
+// setLock changes a lock on the volume's peer. Called with locking.
+func (n *node) setLock(f fs.FileHandle, o owner, lock *fuse.FileLock) syscall.Errno {
+	owned := func(h holder) bool { return h.owner == o }
 	if lock.Typ == unix.F_UNLCK && lock.Start == 0 && lock.End == math.MaxInt64 {
 		n.unlock(owned)
 		return 0
 	}
 	handle := cmp.Or(n.held(o), n.link.handles.Add(1))
-	a, errno := n.ask(f, request{Op: opLock, Holder: handle, Lock: lock, Flags: int(flags)})
+	a, errno := n.ask(f, request{Op: opLock, Holder: handle, Lock: lock, Flags: int(o.flags)})
 	if a == nil {
 		return errno
 	}
@@ -108,9 +119,6 @@ func (n *node) Setlk(_ context.Context, f fs.FileHandle, id uint64, lock *fuse.F
 		n.holders = append(n.holders, h)
 	}
 	n.mu.Unlock()
-	if errno == 0 && lock.Typ != unix.F_UNLCK {
-		n.invalidate()
-	}
 	return errno
 }
 

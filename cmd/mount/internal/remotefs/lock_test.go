@@ -1,7 +1,9 @@
 package remotefs
 
 import (
+	"bytes"
 	"errors"
+	"log/slog"
 	"os"
 	"os/exec"
 	"testing"
@@ -65,13 +67,16 @@ for i, (one, other) in enumerate([(pod, host), (host, pod)] * 10):
     assert other("select count(*) from t") == [(i,)]
     one("commit")
 pod("pragma journal_mode=wal"); pod("insert into t values(1)")
-refused(host, "delete from t", "I/O error")
+refused(host, "delete from t", "readonly")
+assert host("select count(*) from t") == [(21,)]
+pod("insert into t values(2)")
+assert host("select count(*) from t") == [(22,)]
 del host, one, other
-assert pod("select count(*) from t") + pod("pragma integrity_check") == [(21,), ("ok",)]
+assert pod("select count(*) from t") + pod("pragma integrity_check") == [(22,), ("ok",)]
 END`)
 }
 
-func TestADatabaseInWALModeIsNotOpenedBesideItsService(t *testing.T) {
+func TestADatabaseThatIsMountedAloneIsNotOpenedBesideItsLog(t *testing.T) {
 	p := &peer{dir: t.TempDir()}
 	dir := mounted(t, p)
 	for name, version := range map[string]string{"journal": "\x01", "wal": "\x02"} {
@@ -80,8 +85,17 @@ func TestADatabaseInWALModeIsNotOpenedBesideItsService(t *testing.T) {
 		defer f.Close()
 		_, err = f.WriteString("SQLite format 3\x00\x10\x00" + version)
 		must(t, errors.Join(err, f.Truncate(4096)))
-		sh(t, dir, "true <>"+name)
+		point := t.TempDir() + "/db"
+		must(t, os.WriteFile(point, nil, 0o644))
+		_, err = new(Group).Mount(mountwire.Job{Dir: point, File: name}, p.dial, slog.New(slog.DiscardHandler))
+		must(t, err)
+		t.Cleanup(func() { must(t, unix.Unmount(point, unix.MNT_DETACH)) })
+		sh(t, dir, "true <>"+point)
 		must(t, unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK, Start: 1<<30 + 2, Len: 510}))
+		sh(t, dir, "cp "+point+" copy")
+		out, _ := exec.Command("bash", "-c", "LC_ALL=C; true <>"+point).CombinedOutput()
+		if refused := bytes.Contains(out, []byte("Is a directory")); refused != (name == "wal") {
+			t.Errorf("opening the database in %s mode gives %q", name, out)
+		}
 	}
-	sh(t, dir, `true <>journal; cp wal copy; (true <>wal) 2>&1 | grep 'Is a directory'`)
 }

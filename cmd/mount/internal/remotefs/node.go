@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fs"
@@ -16,8 +17,9 @@ import (
 type node struct {
 	fs.Inode
 	link    *link
-	single  string     // of a root: its path, if it is a file
-	locking sync.Mutex // is held while a lock is changed
+	single  string                    // of a root: its path, if it is a file
+	locking sync.Mutex                // is held while a lock is changed
+	head    atomic.Pointer[indexHead] // of SQLite's WAL index
 
 	mu      sync.Mutex
 	last    *seen   // nil only for the root

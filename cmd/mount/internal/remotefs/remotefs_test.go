@@ -40,7 +40,18 @@ type peer struct {
 	mu       sync.Mutex
 	dir      string
 	readOnly bool
+	latency  time.Duration // of each reply
 	conn     net.Conn
+}
+
+type delayed struct {
+	net.Conn
+	by time.Duration
+}
+
+func (d delayed) Write(b []byte) (int, error) {
+	time.Sleep(d.by)
+	return d.Conn.Write(b)
 }
 
 func (p *peer) dial() (io.ReadWriteCloser, error) {
@@ -48,7 +59,7 @@ func (p *peer) dial() (io.ReadWriteCloser, error) {
 	defer p.mu.Unlock()
 	client, server := net.Pipe()
 	p.conn = server
-	go Serve(server, p.dir, p.dir, p.readOnly)
+	go Serve(delayed{server, p.latency}, p.dir, p.dir, p.readOnly)
 	go func() {
 		for err := error(nil); err == nil; time.Sleep(mountwire.Beat) {
 			_, err = server.Write(mountwire.Make(nil, mountwire.Alive))

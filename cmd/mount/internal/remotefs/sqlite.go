@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// errLiveWAL refuses to open a database that another program has in WAL mode. After any other error SQLite opens the file
-// read-only and fails only at its first query, so that `sqlite3 DB .dump` prints no rows and succeeds.
+// errLiveWAL refuses to open a database that is mounted alone while another program has it in WAL mode: its log is out
+// of reach. After any other error SQLite would open the file read-only, and read it without the last commits.
 const errLiveWAL = unix.EISDIR
 
 // isLiveWAL tells whether a file was opened as SQLite does, and is such a database. See sqlite.org/fileformat.html.
@@ -18,7 +18,7 @@ func (n *node) isLiveWAL(f *file, size uint64) bool {
 		smallestPage             = 512
 		sharedLock               = 1<<30 + 2 // which a connection in WAL mode holds until it is closed
 	)
-	if f.flags&unix.O_ACCMODE != unix.O_RDWR || size == 0 || size%smallestPage != 0 {
+	if n.single == "" || f.flags&unix.O_ACCMODE != unix.O_RDWR || size == 0 || size%smallestPage != 0 {
 		return false
 	}
 	// After an error the file's next call fails too.
