@@ -67,11 +67,20 @@ type Fill struct {
 	ReadOnly bool
 	// Live: Source goes on showing the claim. File: it is no directory then.
 	Live, File bool
+	// Follows: Source is a file whose edits are sent to the claim. Edit, if not nil, is one that is still to be sent.
+	Follows bool
+	Edit    *FileEdit
 	// Unnamed: the files mount only parts of Source, which is known from the claim. A tenant may have written that, so
 	// it is compared, and never copied.
 	Unnamed bool
 	// Owners, if not nil, changes the owners of the files to those that a rootless container saw.
 	Owners *Owners
+}
+
+// FileEdit is new content for the file of a [FileClaim], which has to have this ETag still.
+type FileEdit struct {
+	Content []byte
+	ETag    string
 }
 
 // Severity says what a finding means for `up`.

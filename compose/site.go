@@ -58,6 +58,9 @@ type Site struct {
 	Answering map[netip.Addr]string
 	// Ports says by the name of a peer who has some of Needs.Ports there. A peer that was not asked is left out.
 	Ports map[string]published.Machine
+	// KeepWrites: a file that is mounted for writing gets a claim. Otherwise each pod has a copy of the file, as suits
+	// manifests and repositories.
+	KeepWrites bool
 	// Images are by the name of a service. One that is missing is not known, and runs by the name in the file.
 	Images map[string]Image
 	// Claims are those that the project's namespace has, by name; nil: that is not known. Data stays in the claim that

@@ -29,6 +29,7 @@ import (
 func (u *upgrade) decideFolders(ctx context.Context) error {
 	site, asked := &u.survey.Site, modeOf(u.options.Folders)
 	here := u.isRootOnPeer()
+	site.KeepWrites = u.client.Unattended == nil
 	for _, claim := range site.Claims {
 		if peer := folder.StatusOf(claim).Peer; peer != "" && site.Folders.Mode == "" { // an earlier version has rewritten the record
 			if site.Folders.Mode = compose.LiveFolders; asked == "" && (!here || peer != site.Local) {

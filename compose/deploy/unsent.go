@@ -57,6 +57,8 @@ func (p *Project) refuseLostEdits(ctx context.Context, copies []twin) error {
 		switch name, err := p.firstUnsent(ctx, t, true); {
 		case err != nil:
 			p.warn("volumes", "%s, and they cannot be compared: %v", t, err)
+		case !t.hasFolder() && name != "" && t.File:
+			p.warn("volumes", "%s, so the services do not get your %q: run `rookery compose up -d`", t, name)
 		case !t.hasFolder() && name != "":
 			p.warn("volumes", "%s, so the services do not get your %q: send it with `rookery compose cp`", t, name)
 		case !t.hasFolder():

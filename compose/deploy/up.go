@@ -128,6 +128,10 @@ func Selection(model *types.Project, named []string, noDeps bool) ([]string, err
 }
 
 func (u *upgrade) recreates(w *workload) bool {
+	getsEdit := func(f compose.Fill) bool { return f.Edit != nil && w.mounts(f.Claim) }
+	if !u.options.NoRecreate && slices.ContainsFunc(u.plan.Fills, getsEdit) {
+		return true
+	}
 	if len(u.options.Services) == 0 || w.runsAny(u.options.Services) {
 		return u.options.ForceRecreate
 	}

@@ -3,7 +3,8 @@
 // [Filler.Run] when the claims exist.
 //
 // The state is in the cluster: a volume that has never had files says so (volume.AwaitsImport), and no pod gets it.
-// Only such a volume is filled, so Run can be interrupted and repeated, and never touches data.
+// Only such a volume is filled, so Run can be interrupted and repeated. A single file also follows later edits, as long
+// as no service has changed it.
 package fill
 
 import (
@@ -95,6 +96,9 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 	if claim.DeletionTimestamp != nil {
 		return errors.New("the claim is being deleted: stop the pods that use it with `rookery compose down`")
 	}
+	if fill.Edit != nil {
+		return f.sendEdit(ctx, claim, fill.Edit)
+	}
 	switch awaits, err := f.Awaits(ctx, claim); {
 	case err == nil && !awaits && fill.Live && claim.Spec.VolumeName == "": // as of a snapshot: its folder comes before its pod
 		return transfer.Transfer{API: f.API, Peers: f.Peers}.Provision(ctx, claim.Namespace, claim.Name)
@@ -112,7 +116,7 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 		return err
 	}
 	// Before the files: a fingerprint without them is written again, and files without one would never be compared.
-	if err := f.record(ctx, claim, before.fingerprint); err != nil {
+	if err := f.recordSource(ctx, claim, fill, before); err != nil {
 		return err
 	}
 	if before.partial || before.bytes >= large {
@@ -181,6 +185,18 @@ func (f Filler) packOpened(ctx context.Context, w io.Writer, fill compose.Fill) 
 		fill.Source = fmt.Sprint("/proc/self/fd/", file.Fd())
 	}
 	return packOwned(ctx, w, fill)
+}
+
+// recordSource records what a claim is about to be filled with.
+func (f Filler) recordSource(ctx context.Context, claim *v1.PersistentVolumeClaim, fill compose.Fill, s summary) error {
+	if !fill.Follows {
+		return f.record(ctx, claim, s.fingerprint)
+	}
+	_, sent, err := f.readSource(fill, claim)
+	if err != nil {
+		return err
+	}
+	return f.record(ctx, claim, sent.String())
 }
 
 // record writes the fingerprint of its source into a claim, and which project's directory has that.

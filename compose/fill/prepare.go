@@ -19,7 +19,8 @@ import (
 )
 
 // Prepare adds to the plan's findings: a refusal for each source that is still to be copied and cannot be, and a warning
-// for each that has changed since its copy. claims are those of the site. It changes nothing in the cluster.
+// for each that has changed since its copy. It sets [compose.Fill.Edit]. claims are those of the site. It changes
+// nothing in the cluster.
 //
 // Only administrators can import files. For other users, a claim whose source is [Blank] begins as any claim does.
 func (f Filler) Prepare(ctx context.Context, plan *compose.Plan, claims map[string]*v1.PersistentVolumeClaim) error {
@@ -28,7 +29,7 @@ func (f Filler) Prepare(ctx context.Context, plan *compose.Plan, claims map[stri
 	findings, sizes := make([]compose.Finding, len(plan.Fills)), make([]int64, len(plan.Fills))
 	for i, fill := range plan.Fills {
 		group.Go(func() (err error) {
-			findings[i], sizes[i], err = f.prepare(looking, plan, fill, claims[fill.Claim])
+			findings[i], sizes[i], err = f.prepare(looking, plan, &plan.Fills[i], claims[fill.Claim])
 			return err
 		})
 	}
@@ -75,7 +76,7 @@ func (f Filler) warnOfFormerProjects(ctx context.Context, plan *compose.Plan,
 
 // prepare returns the finding about one fill, without a message if there is none, and the bytes to be copied.
 // claim is nil if it does not exist yet.
-func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fill, claim *v1.PersistentVolumeClaim) (
+func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill *compose.Fill, claim *v1.PersistentVolumeClaim) (
 	none compose.Finding, bytes int64, err error) {
 	if claim != nil && claim.Spec.DataSourceRef != nil { // somebody has made it of a snapshot, or of another claim
 		dropImport(plan, fill.Claim)
@@ -86,11 +87,14 @@ func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fi
 			if claim.Annotations[volume.ImportAnnotation] == "" {
 				dropImport(plan, fill.Claim) // so that it is not written again
 			}
-			return f.changed(fill, claim), 0, err
+			if sent, is := sentVersion(claim); is && fill.Follows && err == nil {
+				return f.compare(ctx, fill, claim, sent), 0, nil
+			}
+			return f.changed(*fill, claim), 0, err
 		}
 	}
 	if fill.Unnamed {
-		return refusal("%v", unnamed(plan, fill)), 0, nil
+		return refusal("%v", unnamed(plan, *fill)), 0, nil
 	}
 	bytes, err = readable(ctx, fill.Source)
 	if _, is := errors.AsType[coverError](err); is {
@@ -105,7 +109,7 @@ func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fi
 		return none, 0, fmt.Errorf("ask which peer can take the files of %s: %w", fill.Source, err)
 	case !Blank(fill.Source):
 		cure := "ask one to run the first `up`"
-		if f.Unpacked {
+		if f.Unpacked || fill.Follows {
 			cure = "mount it with :ro if it is small and only read"
 		}
 		denied := refusal("only an administrator of the cluster can copy %s into a volume: %s, or use a named volume", fill.Source, cure)

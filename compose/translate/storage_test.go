@@ -364,6 +364,25 @@ func TestWritesThatWouldBeLostAreWarnedOf(t *testing.T) {
 	}
 }
 
+func TestAWritableFileIsKeptInAClaim(t *testing.T) {
+	site := threePeers()
+	site.KeepWrites = true
+	for list, want := range map[string]struct {
+		mounts  string
+		follows bool
+	}{
+		"./text:/etc/a.conf":    {"/etc/a.conf=file:text#file", true},
+		"./text:/etc/a.conf:ro": {"/etc/a.conf=configMap,ro", false},
+		"./db:/app.db":          {"/app.db=file:db#file", false},
+	} {
+		o := translatedAt(t, site, withVolumes(list), "text", "a", "db", sqliteMagic)
+		wantMounts(o, "a", want.mounts)
+		if got := slices.ContainsFunc(o.Fills, func(f compose.Fill) bool { return f.Follows }); got != want.follows {
+			t.Errorf("%s: it follows edits: %v", list, got)
+		}
+	}
+}
+
 func TestDataThatARenameLeavesBehindIsWarnedOf(t *testing.T) {
 	const volumes = "\nvolumes: {old: , new: }"
 	site := after(translated(t, withVolumes("./data:/d, old:/v")+volumes), threePeers())

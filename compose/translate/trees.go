@@ -113,7 +113,7 @@ func (m *mounting) contains(dir, name string) bool {
 func (m *mounting) newTree(u user) *tree {
 	kind := compose.DirectoryClaim
 	if info, err := m.stat(u.mount.Source); err == nil && !info.IsDir() {
-		if !info.Mode().IsRegular() || !m.isData(u, info) {
+		if written := m.site.KeepWrites && !u.mount.ReadOnly; !info.Mode().IsRegular() || !written && !m.isData(u, info) {
 			return nil
 		}
 		kind = compose.FileClaim
@@ -186,6 +186,11 @@ func (tr *tree) readOnly() bool {
 
 func (m *mounting) noteNewTree(key string, tr *tree, missing bool) {
 	what := "is copied once into the volume %s. The service uses that copy, and %[1]s is never changed"
+	if m.follows(tr) {
+		m.note(key, "%s is kept in the volume %s, with what the service writes to it. If it is only read, mount it with :ro",
+			shown(tr.relative), tr.claim)
+		return
+	}
 	if missing {
 		what = "does not exist, and is not created: the service keeps its data in the volume %s"
 	}
@@ -197,7 +202,7 @@ func (m *mounting) claimTree(tr *tree, key, kind string, wishes claimExtension) 
 		claim.Annotations[volume.ImportAnnotation] = volume.ImportFirst
 		named := slices.ContainsFunc(tr.users, func(u user) bool { return m.place(u.relative()) == m.place(tr.relative) })
 		m.plan.Fills = append(m.plan.Fills, compose.Fill{
-			Claim: tr.claim, Source: tr.source, Path: key, ReadOnly: tr.readOnly(), Unnamed: !named,
+			Claim: tr.claim, Source: tr.source, Path: key, ReadOnly: tr.readOnly(), Unnamed: !named, Follows: m.follows(tr),
 		})
 	}
 }

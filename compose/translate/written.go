@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+
+	"github.com/rundigitalplatform/rookery/compose"
 )
 
 // A single file that is mounted without :ro is mostly configuration, which has to follow the next `up`, and sometimes
-// data, which has to outlast its pod. The file does not say which, so these functions guess, and warn where they cannot.
+// data, which must never be overwritten. With [compose.Site.KeepWrites] both are in a claim. Without it only data is.
 
 // sqliteMagic begins an SQLite database. The third byte after it is 2 in WAL mode (sqlite.org/fileformat.html, 1.3).
 const sqliteMagic = "SQLite format 3\x00"
@@ -35,6 +37,13 @@ func (m *mounting) isData(u user, info fs.FileInfo) bool {
 		}
 	}
 	return info.Size() == 0 || bytes.HasPrefix(head, []byte(sqliteMagic))
+}
+
+// follows reports whether a tree is a single file whose edits are sent to its claim.
+func (m *mounting) follows(tr *tree) bool {
+	info, err := m.stat(tr.source)
+	return err == nil && info.Mode().IsRegular() && tr.kind == compose.FileClaim && len(tr.users) > 0 &&
+		!slices.ContainsFunc(tr.users, func(u user) bool { return m.isData(u, info) })
 }
 
 // head returns the first bytes of a file. One that cannot be read has none here, and is refused where it is copied.

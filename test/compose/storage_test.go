@@ -48,8 +48,8 @@ func TestDataOutlastsEditsAndDownWithVolumes(t *testing.T) {
 		t.Error("the directory was written to")
 	}
 	volumes, err := cluster.Volumes(t.Context(), p.host, p.name)
-	if err != nil || len(volumes) != 2 || volumes[0].Bytes+volumes[1].Bytes != 0 {
-		t.Errorf("want two volumes without a size limit, got %+v, %v", volumes, err)
+	if err != nil || len(volumes) != 3 || volumes[0].Bytes+volumes[1].Bytes+volumes[2].Bytes != 0 {
+		t.Errorf("want three volumes without a size limit, got %+v, %v", volumes, err)
 	}
 
 	defer labtest.NoRetry(t)
@@ -66,6 +66,14 @@ func TestDataOutlastsEditsAndDownWithVolumes(t *testing.T) {
 	p.write("data/sub/first", "changed\n")
 	contains(t, p.must("up", "-d"), "has changed since it was copied")
 	labtest.HasData(t, p.sh("middle", "cat /sub/first /sub/new /named/new"), "from the directory\nwritten\nwritten")
+	labtest.HasData(t, p.sh("right", "cat /app.conf; echo a >/app.conf"), "a\nb")
+	p.write("app.conf", "edited\n")
+	p.must("up", "-d", "--no-deps", "right")
+	labtest.HasData(t, p.sh("right", "cat /app.conf; echo b >>/app.conf"), "edited")
+	p.write("app.conf", "conflicting\n")
+	if out, err := p.run(t.Context(), "up", "-d"); !strings.Contains(fmt.Sprint(out, err), "a service has changed it too") {
+		t.Errorf("an edit of a file that the service has changed gives %s, %v", out, err)
+	}
 }
 
 func TestAChainOfVolumesMovesAndFailsOverAsOne(t *testing.T) {
