@@ -22,6 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/compose/survey"
 	"github.com/rundigitalplatform/rookery/compose/translate"
+	"github.com/rundigitalplatform/rookery/internal/host/inotify"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
@@ -182,7 +183,7 @@ func (u *upgrade) checkRenamed(ctx context.Context, entries []folder.Entry) erro
 func (c Client) machine() folder.Machine { return folder.Machine(c.DataDir) }
 
 // refuseOtherWriters is about the directories that are to be attached. A program that writes there would go on with the
-// covered files, and the volume would get them torn.
+// covered files, and the volume would get them torn. One that watches them would see no more changes.
 func (u *upgrade) refuseOtherWriters() error {
 	for _, f := range filter(u.plan.Fills, func(f compose.Fill) bool { return f.Live && !f.File }) {
 		if claim := u.survey.Site.Claims[f.Claim]; claim != nil {
@@ -195,7 +196,28 @@ func (u *upgrade) refuseOtherWriters() error {
 		} else if len(names) > 0 {
 			u.plan.Findings = append(u.plan.Findings, refusal(f.Path, "%s is written to by %s: stop that first "+
 				"(`docker compose stop`), or give the mount `x-rookery: {local: true}`", f.Source, strings.Join(names, ", ")))
+		} else if err := u.refuseWatchers(f); err != nil {
+			return fmt.Errorf("look who watches %s: %w", f.Source, err)
 		}
+	}
+	return nil
+}
+
+func (u *upgrade) refuseWatchers(f compose.Fill) error {
+	files, err := inotify.Directories(f.Source)
+	if err != nil {
+		return err
+	}
+	watchers := inotify.Watchers(files)
+	if len(watchers) == 0 {
+		return nil
+	}
+	cost := fmt.Sprintf("%s is watched by %s, which would see no more changes in it", f.Source, inotify.Names(watchers))
+	if u.options.Unwatches != nil && u.options.Unwatches(cost) {
+		u.warn(f.Path, "restart %s after this command, so that it sees changes in %s", inotify.Names(watchers), f.Source)
+	} else {
+		u.plan.Findings = append(u.plan.Findings, refusal(f.Path, "%s: stop that until `up` has ended, or add --yes "+
+			"and restart it afterwards", cost))
 	}
 	return nil
 }

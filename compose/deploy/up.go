@@ -47,6 +47,8 @@ type UpOptions struct {
 	Restarts func(path string, projects []string) bool
 	// Splits is as Agrees, for new folders that share hard-linked files. cost is for a person.
 	Splits func(cost string) bool
+	// Unwatches is as Splits, for a new folder that programs watch with inotify.
+	Unwatches func(cost string) bool
 	// Started, if not nil, is called when the containers have.
 	Started func(*compose.Plan)
 	// Amend, if not nil, may change the plan before it is tried. BeforeStart runs when all but the workloads is applied.

@@ -42,7 +42,7 @@ ends as 'up -d' does. The originals are only read. After an interruption, run it
 		}
 		o.Images.Progress, o.Wait.Timeout = s.imageProgress(false), time.Duration(waitSeconds)*time.Second
 		o.Agrees, o.Started = s.asker(c.Context(), false), func(plan *compose.Plan) { s.tellSurvival(c.Context(), plan) }
-		o.Splits = s.splitAsker(c.Context())
+		o.Splits, o.Unwatches = s.splitAsker(c.Context()), s.watchAsker(c.Context())
 		if err := project.Adopt(c.Context(), original, o); err != nil || s.dryRun {
 			return err
 		}

@@ -93,6 +93,13 @@ func (s *session) splitAsker(ctx context.Context) func(string) bool {
 	}
 }
 
+// watchAsker returns [deploy.UpOptions.Unwatches].
+func (s *session) watchAsker(ctx context.Context) func(string) bool {
+	return func(cost string) bool {
+		return s.yes || s.canAsk() && isYes(s.ask(ctx, printable.Text(cost)+" until you restart it.\nContinue? [y/N] "))
+	}
+}
+
 // foundAsker returns [deploy.FoundOptions.Ask]. Neither answer is the default, and --yes gives none.
 func (s *session) foundAsker(ctx context.Context) func(string) string {
 	if !s.canAsk() {

@@ -75,7 +75,7 @@ func (u *upFlags) run(c *cobra.Command, s *session, args []string) error {
 	u.IgnoreOrphans = isSet(model, "COMPOSE_IGNORE_ORPHANS")
 	u.Files, u.Agrees, u.Restarts = s.collect(model), s.asker(c.Context(), s.yes), s.restartAsker(c.Context())
 	u.Splits, u.Console = s.splitAsker(c.Context()), s.consoleOptions(c.Context(), model, u.discardEdits)
-	u.Found.Ask = s.foundAsker(c.Context())
+	u.Found.Ask, u.Unwatches = s.foundAsker(c.Context()), s.watchAsker(c.Context())
 	u.Started = func(plan *compose.Plan) { s.tellSurvival(c.Context(), plan) }
 	if u.detach || u.Wait.Healthy || u.NoStart || s.dryRun {
 		return project.Up(c.Context(), model, u.UpOptions)

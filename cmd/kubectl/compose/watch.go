@@ -46,7 +46,7 @@ func watchCommand(s *session) *cobra.Command {
 		defer watcher.Close()
 		if !noUp {
 			o.Files, o.Agrees, o.Restarts = s.collect(model), s.asker(ctx, s.yes), s.restartAsker(ctx)
-			o.Splits, o.Found.Ask = s.splitAsker(ctx), s.foundAsker(ctx)
+			o.Splits, o.Unwatches, o.Found.Ask = s.splitAsker(ctx), s.watchAsker(ctx), s.foundAsker(ctx)
 			if err := project.Up(ctx, buildingDeveloped(model), o); err != nil {
 				return err
 			}

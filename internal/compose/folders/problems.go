@@ -2,9 +2,11 @@ package folders
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/host/inotify"
 	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 )
 
@@ -34,6 +36,11 @@ func (o *outcome) problems(peer string) (all []adminwire.Problem) {
 		add("/hidden", adminwire.Warning, "a program that was in "+name+" before `up` has written to the old, hidden files; "+
 			"the services do not see that, and it is neither replicated nor backed up",
 			"restart that program; `rookery compose down` then keeps those files beside the folder")
+	}
+	watchers := slices.DeleteFunc(slices.Clone(o.watchers), func(p inotify.Process) bool { return !p.Runs() })
+	if len(watchers) > 0 {
+		add("/watchers", adminwire.Warning, "changes in "+name+" no longer reach "+inotify.Names(watchers)+
+			": inotify watches stay with the files that the folder showed before", "restart "+inotify.Names(watchers))
 	}
 	if o.deleted {
 		add("/deleted", adminwire.Remark, name+" is gone, and its volume still takes room",

@@ -48,6 +48,8 @@ type record struct {
 
 	// Weight is that of the hidden files.
 	Weight weight `json:"weight,omitzero"`
+	// watching has the programs that no longer learn of changes in the directory.
+	watching
 
 	// Base is that of a single file. Epoch is that of the volume when the folder last got its data.
 	Base  filesync.Base `json:"base,omitzero"`

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/host/inotify"
 	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
@@ -61,20 +62,21 @@ type worker struct {
 // outcome is a folder after a pass.
 type outcome struct {
 	folder.Entry
-	kept    []string
-	err     error
-	retired bool
-	move    stage
-	stopped string // see [worker.stoppedBy]
-	edited  bool   // see [leftBehind]
-	deleted bool   // it is released, and gone
+	kept     []string
+	err      error
+	retired  bool
+	move     stage
+	stopped  string            // see [worker.stoppedBy]
+	edited   bool              // see [leftBehind]
+	deleted  bool              // it is released, and gone
+	watchers []inotify.Process // see [watching]
 }
 
 func (w *worker) report(err error) {
 	r := w.record
 	now := &outcome{
 		Entry: r.Entry, kept: r.kept(), err: err, retired: r.Retired, move: r.Move, stopped: w.stoppedBy,
-		edited: w.behind.edited && r.Phase == covered, deleted: r.isDeleted(),
+		edited: w.behind.edited && r.Phase == covered, deleted: r.isDeleted(), watchers: r.StaleWatchers,
 	}
 	now.State = r.state()
 	w.seen.Store(now)
@@ -146,6 +148,11 @@ func (w *worker) update(ctx context.Context) error {
 	}
 	if w.record.Retired && len(w.record.kept()) == 0 {
 		err = w.end(ctx, nil)
+	}
+	if !w.ended {
+		if err := w.record.trackWatchers(); err != nil {
+			w.cfg.Log.Warn("it is not known which programs watch a folder's former files", "path", w.record.Path, "err", err)
+		}
 	}
 	if w.parent == nil || w.record.Phase != covered {
 		w.holdParent()
