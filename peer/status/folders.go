@@ -66,7 +66,8 @@ func (c comparison) remoteFolders() (all []admin.Problem) {
 			continue
 		}
 		told[claim.Namespace] = true
-		how := "rebalancing brings it back if its services can move to %s; to do that now"
+		how := "rebalancing brings it back if its services can move to %s and have written no files outside volumes; " +
+			"to move it now, which deletes such files"
 		if pv.Annotations[folder.MovedFromAnnotation] == f.Peer {
 			how = "it was moved away from %s on purpose; to bring it back"
 		}
