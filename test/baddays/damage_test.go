@@ -36,7 +36,7 @@ func TestDamagedFiles(t *testing.T) {
 	healthy(t)
 	each(t, shared.Kill, "h2")
 	small := map[string]string{
-		"rookery.yaml": "advertise-address: 10.7", "rookery/pki/cluster.json": "10.4", "rookery/pki/peer.crt": "MII",
+		"rookery.yaml": "addresses: [10.7", "rookery/pki/cluster.json": "10.4", "rookery/pki/peer.crt": "MII",
 		"rookery/pki/gossip.key": read(t, "h2", "rookery/pki/gossip.key")[:8], "rookery/admin.kubeconfig": "client-key-data: ",
 	}
 	contents := func() map[string]string {

@@ -126,14 +126,11 @@ func TestAddressChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := filepath.Join(shared.HostDir(victim), "rookery.yaml")
-	pinned, err := os.ReadFile(path)
+	config, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	fixed := "advertise-address: " + host.IP + "\n"
-	if !strings.Contains(string(pinned), fixed) {
-		t.Fatalf("the address is not fixed in %s:\n%s", path, pinned)
-	}
+	shared.Restart(t, victim, string(config)+"advertise-address: "+host.IP+"\n")
 	change := func(from, to string) {
 		t.Helper()
 		shared.Must(t, victim, "sh", "-ec", fmt.Sprintf("ip addr del %s/24 dev eth0; ip addr add %s/24 dev eth0", from, to))
@@ -190,10 +187,9 @@ func TestAddressChanges(t *testing.T) {
 		}
 		return err
 	})
-	shared.Restart(t, victim, strings.Replace(string(pinned), fixed, "", 1))
+	shared.Restart(t, victim, string(config))
 	move(host.IP, other)
 	move(other, host.IP)
-	shared.Restart(t, victim, string(pinned))
 	shared.Agree(t)
 }
 
@@ -221,15 +217,7 @@ func TestAllAddressesChange(t *testing.T) {
 
 // moveAll restarts all peers with other addresses, and waits until they are a cluster again. So does back, with the first ones.
 func moveAll(t *testing.T) (back func()) {
-	pinned := map[string]string{}
-	for _, h := range shared.Peers() {
-		text, err := os.ReadFile(filepath.Join(shared.HostDir(h.Name), "rookery.yaml"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		pinned[h.Name] = string(text)
-	}
-	move := func(from, to func(i int) string, config func(name, ip string) string) {
+	move := func(from, to func(i int) string) {
 		t.Helper()
 		for _, h := range shared.Peers() {
 			if err := shared.Kill(t.Context(), h.Name); err != nil {
@@ -238,9 +226,6 @@ func moveAll(t *testing.T) (back func()) {
 		}
 		for i, h := range shared.Peers() {
 			shared.Must(t, h.Name, "sh", "-ec", fmt.Sprintf("ip addr del %s/24 dev eth0", from(i)))
-			if err := os.WriteFile(filepath.Join(shared.HostDir(h.Name), "rookery.yaml"), []byte(config(h.Name, h.IP)), 0o600); err != nil {
-				t.Fatal(err)
-			}
 		}
 		for _, h := range shared.Peers() {
 			if err := start(t.Context(), h.Name); err != nil {
@@ -266,8 +251,6 @@ func moveAll(t *testing.T) (back func()) {
 	}
 	old := func(i int) string { return shared.Peers()[i].IP }
 	other := func(i int) string { return fmt.Sprintf("10.77.0.%d", 51+i) }
-	move(old, other, func(name, ip string) string {
-		return strings.Replace(pinned[name], "advertise-address: "+ip+"\n", "", 1)
-	})
-	return func() { move(other, old, func(name, _ string) string { return pinned[name] }) }
+	move(old, other)
+	return func() { move(other, old) }
 }

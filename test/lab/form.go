@@ -38,9 +38,6 @@ func (l *Lab) config(h Host) string {
 	if h.IP == h.IPv6 {
 		network = "pod-cidr: fd42::/56\nservice-cidr: fd43::/112\n"
 	}
-	if l.System != LivedIn { // which has a default route, and so finds its address as a user's machine does
-		network = "advertise-address: " + h.IP + "\n" + network
-	}
 	return fmt.Sprintf("name: %s\ndata-dir: %s/rookery\npodman-socket: %s/podman.sock\n%s"+
 		"runtime-handlers: {wrapped: %s/wrapped.sock}\n", h.Name, d, d, network, d)
 }
