@@ -77,10 +77,10 @@ func TestDamagedAndAlone(t *testing.T) {
 	sh := func(script string) string { return c.Must(t, "h1", "sh", "-ec", "cd; "+script) }
 	sh("rookery up --detach")
 	labtest.Shows(t, c.Lab, patience, "h1", "rookery create secret generic precious --from-literal=a=b")
-	sh("rookery rotate secrets; mkdir usb; rookery backup save usb; rookery backup keys >keys.yaml; rookery down")
+	sh("rookery rotate secrets; mkdir usb; echo correct horse >key; rookery backup save usb --key-file key; rookery down")
 	sh("test ! -e rookery/secrets-keys.yaml; truncate -s 10000 rookery/raft/raft.db")
 	has(t, c.Refused(t, "h1", "rookery", "up", "--detach"), "raft.db is damaged", "rookery backup restore")
-	sh("mv rookery damaged; rookery backup restore usb/* --secrets-keys keys.yaml; rookery up --detach; test ! -e rookery/secrets-keys.yaml")
+	sh("mv rookery damaged; rookery backup restore usb/* --key-file key; rookery up --detach; test ! -e rookery/secrets-keys.yaml")
 	labtest.Shows(t, c.Lab, patience, "h1", "rookery get secret precious -o jsonpath={.data.a}", "Yg==")
 }
 
