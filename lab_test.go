@@ -19,7 +19,6 @@ func TestLabRunsWithUsersDefaults(t *testing.T) {
 		"config name":                    "it is the host's name, as by default",
 		"config data-dir":                ownFiles,
 		"config podman-socket":           ownFiles,
-		"config advertise-address":       "a host has an address of each IP family, and tests name one",
 		"config load-balancer-addresses": "there is no default: they are the free addresses of the lab's LAN",
 		"config runtime-handlers":        handler,
 		"env PATH":                       login,
