@@ -66,8 +66,9 @@ func keepsLiving(t *testing.T, last string, down []string, mine labtest.Pod) {
 			t.Errorf("%s gave no stale warning: %s", line, out)
 		}
 	}
-	if out := shared.Sh(t, last, "rookery volumes; echo exit $?"); !strings.Contains(out, "may be outdated") || !strings.Contains(out, "exit 3") {
-		t.Errorf("the list of volumes looks current:\n%s", out)
+	list := shared.Must(t, last, "sh", "-c", "rookery volumes 2>&1; echo exit $?")
+	if !strings.Contains(list, "may be outdated") || !strings.Contains(list, "exit 3") {
+		t.Errorf("the list of volumes looks current:\n%s", list)
 	}
 	if out := shared.Sh(t, last, "rookery status"); !strings.Contains(out, "Missing: h1, h2") {
 		t.Errorf("status does not say who is missing:\n%s", out)
