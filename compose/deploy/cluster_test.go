@@ -130,6 +130,7 @@ func agent(ctx context.Context) {
 			case pod.Spec.NodeName == "":
 				binding := &v1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name}, Target: v1.ObjectReference{Name: "a"}}
 				_ = pods.Bind(ctx, binding, metav1.CreateOptions{})
+			case pod.Status.Phase == v1.PodPending && lacksNetwork(&pod, list.Items):
 			case pod.Spec.Hostname == "dead" && podoptions.Stopped(&pod):
 				pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodReady, Status: v1.ConditionFalse, Reason: "NodeStatusUnknown"}}
 				_, _ = pods.UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
@@ -141,6 +142,11 @@ func agent(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// lacksNetwork reports whether a pod is a guest whose network owner has no pod.
+func lacksNetwork(pod *v1.Pod, all []v1.Pod) bool {
+	return podoptions.IsGuest(pod) && !slices.ContainsFunc(all, func(other v1.Pod) bool { return podoptions.Joins(pod, &other) })
 }
 
 // fits is false for a pod that is pinned to the peer "away", and for all but one of replicas that have to spread.
