@@ -64,6 +64,18 @@ func TestPublishedPortsKeepTheClientsAddress(t *testing.T) {
 				only(t, home.dial("tcp", on(entry.at(ip), 80), 1), "a "+home.at(ip))
 				only(t, entry.dial("udp", on(byFamily(ip)("127.0.0.1", "::1"), 53), 1), "a "+entry.own(ip))
 			}
+			nodePort := func(public string) {
+				services, slices := l.hello(a)
+				services[0].Annotations = map[string]string{published.PublicAnnotation: public}
+				l.put(services, slices)
+			}
+			for _, ip := range a.addrs {
+				nodePort(entry.name)
+				eventually(t, patience, func() string { return want(v.dial("tcp", wan(ip, 30080), 1), "a") })
+				nodePort(home.name)
+				soon(t, "the node port is closed", func() map[string]int { return v.dial("tcp", wan(ip, 30080), 1) }, refused)
+				eventually(t, patience, func() string { return want(v.dial("tcp", on(entry.at(ip), 30080), 1), "a") })
+			}
 			l.put(l.publishing(map[string]string{published.PublicAnnotation: home.name + "," + entry.name}, a))
 			v.isSeenBy(t, a, v.at)
 

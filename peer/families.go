@@ -8,6 +8,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/internal/leaf/private"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/policy"
 	"github.com/rundigitalplatform/rookery/network/services"
@@ -31,10 +32,11 @@ func policySelves(self cluster.Peer, settings identity.Settings) (out []policy.S
 }
 
 // balancerSelves are what the rules of Services know of the peer, by IP family.
-func balancerSelves(name, zone string, settings identity.Settings) (out []services.Self) {
+func balancerSelves(name, zone string, advertised netip.Addr, settings identity.Settings) (out []services.Self) {
 	for _, r := range settings.Ranges() {
 		out = append(out, services.Self{
 			Node: name, ClusterCIDR: r.PodCIDR, ServiceCIDR: r.ServiceCIDR, DNS: r.DNS, Zone: zone,
+			Exposed: private.IsPublic(advertised),
 		})
 	}
 	return out

@@ -18,7 +18,6 @@ import (
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/ingress"
-	"github.com/rundigitalplatform/rookery/internal/leaf/private"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/network/nft"
@@ -87,7 +86,7 @@ func (p *Peer) composeServices() error {
 		return err
 	}
 	zone := func() string { return zoneOf(inf.Core().V1().Nodes().Lister(), p.id.Name()) }
-	selves := func() []services.Self { return balancerSelves(p.id.Name(), zone(), settings) }
+	selves := func() []services.Self { return balancerSelves(p.id.Name(), zone(), p.cfg.Advertised, settings) }
 	if p.hosts, err = newHostNetwork(p); err != nil {
 		return err
 	}
@@ -98,7 +97,6 @@ func (p *Peer) composeServices() error {
 		Publishing: services.Publishing{
 			Own: p.network.Own(), Yielded: []uint16{proxy.HTTP, proxy.HTTPS}, Prepare: p.network.SetPublishing,
 			Site: p.site.Rules, SiteWritten: p.site.Written, Hosts: p.hosts.Rules, HostsWritten: p.hosts.Written,
-			Exposed: private.IsPublic(p.cfg.Advertised),
 		},
 	})
 	p.netcheck = netcheck.New(netcheck.Config{

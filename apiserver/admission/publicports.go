@@ -34,6 +34,9 @@ func (p *holders) Admit(ctx context.Context, a admission.Attributes, _ admission
 		return nil
 	}
 	metav1.SetMetaDataAnnotation(&svc.ObjectMeta, published.PublicAnnotation, "")
+	if svc.Spec.Type == core.ServiceTypeLoadBalancer && ptr.Deref(svc.Spec.LoadBalancerClass, "") != published.Class {
+		return nil // its clients use the load balancer's address, and need no warning about node ports
+	}
 	var closed []string
 	for _, node := range nodes.Items {
 		if slices.ContainsFunc(node.Status.Addresses, isPublic) {
@@ -49,11 +52,11 @@ func (p *holders) Admit(ctx context.Context, a admission.Attributes, _ admission
 	return nil
 }
 
-// lacksPublicPeers reports whether obj is a Service with published ports and without [published.PublicAnnotation].
+// lacksPublicPeers reports whether obj is a Service that can have ports on the peers, and has no
+// [published.PublicAnnotation].
 func lacksPublicPeers(obj any) bool {
 	svc, ok := obj.(*core.Service)
-	return ok && svc != nil && svc.Spec.Type == core.ServiceTypeLoadBalancer &&
-		ptr.Deref(svc.Spec.LoadBalancerClass, "") == published.Class &&
+	return ok && svc != nil && (svc.Spec.Type == core.ServiceTypeLoadBalancer || svc.Spec.Type == core.ServiceTypeNodePort) &&
 		!metav1.HasAnnotation(svc.ObjectMeta, published.PublicAnnotation)
 }
 

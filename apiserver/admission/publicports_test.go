@@ -24,6 +24,7 @@ func TestPublicAddressesAreClosedByDefault(t *testing.T) {
 		}
 		return s
 	}
+	ofType := func(kind core.ServiceType) *core.Service { return &core.Service{Spec: core.ServiceSpec{Type: kind}} }
 	node := func(name, address string) runtime.Object {
 		n := &corev1.Node{Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Address: address}}}}
 		n.Name = name
@@ -32,19 +33,23 @@ func TestPublicAddressesAreClosedByDefault(t *testing.T) {
 	server := []runtime.Object{node("server", "203.0.113.1")}
 	both := []runtime.Object{node("home", "192.168.1.5"), server[0]}
 	for name, c := range map[string]struct {
-		nodes       []runtime.Object
-		old         runtime.Object
-		given, want string
-		warned      bool
+		nodes  []runtime.Object
+		old    runtime.Object
+		given  *core.Service
+		want   string
+		warned bool
 	}{
-		"the only peer":               {server, nil, unset, "server", false},
-		"one of several":              {both, nil, unset, "", true},
-		"the user's choice":           {both, nil, "*", "*", false},
-		"the choice is removed":       {both, service("*"), unset, "", true},
-		"a Service starts to publish": {both, &core.Service{}, unset, "", true},
-		"it predates the annotation":  {both, service(unset), unset, unset, false},
+		"the only peer":               {server, nil, service(unset), "server", false},
+		"one of several":              {both, nil, service(unset), "", true},
+		"the user's choice":           {both, nil, service("*"), "*", false},
+		"the choice is removed":       {both, service("*"), service(unset), "", true},
+		"a Service starts to publish": {both, &core.Service{}, service(unset), "", true},
+		"it predates the annotation":  {both, service(unset), service(unset), unset, false},
+		"a NodePort":                  {both, nil, ofType(core.ServiceTypeNodePort), "", true},
+		"an address on the LAN":       {both, nil, ofType(core.ServiceTypeLoadBalancer), "", false},
+		"no port on the peers":        {both, nil, ofType(core.ServiceTypeClusterIP), unset, false},
 	} {
-		svc := service(c.given)
+		svc := c.given
 		a := admission.NewAttributesRecord(svc, c.old, schema.GroupVersionKind{}, "shop", "x",
 			schema.GroupVersionResource{}, "", admission.Create, nil, false, nil)
 		var said warned

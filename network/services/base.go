@@ -14,6 +14,9 @@ const (
 	serviceNodePorts = "service-nodeports"
 )
 
+// privateNodePorts is the set of the node ports that do not answer at this peer's public addresses.
+const privateNodePorts = "private-nodeports"
+
 // endpointsOf is the map from a set's frontends of a protocol and a number, to endpoints.
 func endpointsOf(set, proto string) string { return fmt.Sprintf("%s-%s-endpoints", set, proto) }
 
@@ -48,15 +51,17 @@ func base(self Self) nft.State {
 			}
 		}
 	}
+	s.Sets[privateNodePorts] = nft.Set{Type: "inet_proto . inet_service", Elements: map[string]string{}}
 	s.Sets["nodeport-rejects"] = nft.Set{Type: "inet_proto . inet_service", Elements: map[string]string{}}
 	s.Sets["external-rejects"] = nft.Set{Type: address + " . inet_proto . inet_service", Elements: map[string]string{}}
 	s.Sets["balancer-ips"] = nft.Set{Type: address, Elements: map[string]string{}}
 
+	// Every address of the machine, but not loopback: a packet with a loopback address must not leave the machine.
+	nodePorts := fmt.Sprintf("fib daddr type local %s daddr != %s meta l4proto . th dport vmap @%s", ip, loopback, serviceNodePorts)
 	s.Chains["services"] = nft.Chain{Rules: []string{
 		fmt.Sprintf("%s daddr . meta l4proto . th dport vmap @%s", ip, serviceIPs),
-		// Every address of the machine, but not loopback: a packet with a loopback
-		// address must not leave the machine.
-		fmt.Sprintf("fib daddr type local %s daddr != %s meta l4proto . th dport vmap @%s", ip, loopback, serviceNodePorts),
+		fmt.Sprintf("meta l4proto . th dport @%s %s %s", privateNodePorts, self.matchPrivate(), nodePorts),
+		fmt.Sprintf("meta l4proto . th dport != @%s %s", privateNodePorts, nodePorts),
 		allPortsBase(s, self),
 	}}
 	hook := func(kind knftables.BaseChainType, at knftables.BaseChainHook, priority knftables.BaseChainPriority) *nft.Hook {

@@ -34,6 +34,9 @@ type Self struct {
 	ServiceCIDR netip.Prefix
 	DNS         netip.Addr // in ServiceCIDR, answered by the peer itself and never balanced
 	Zone        string     // of the peer's Node (topology.kubernetes.io/zone); "" for none
+	// Exposed means that the peer advertises a public address. A cloud may translate that to a private address of the
+	// machine, so only the client's address shows that a packet is from the Internet.
+	Exposed bool
 }
 
 func (s Self) family() knftables.Family { return nft.FamilyOf(s.ServiceCIDR.Addr()) }
@@ -265,6 +268,9 @@ func (p *svcPort) frontends(internal, external target) {
 	}
 	if p.port.NodePort != 0 {
 		p.front(serviceNodePorts, netip.Addr{}, external)
+		if !published.IsPublicOn(p.svc, p.self.Node) {
+			p.element(privateNodePorts, fmt.Sprintf("%s . %d", p.proto, p.port.NodePort), "")
+		}
 	}
 }
 

@@ -27,9 +27,6 @@ type Publishing struct {
 	Own []netip.Addr
 	// Yielded are TCP ports at which this process may listen, and which a Service gets all the same: the Ingress proxy's.
 	Yielded []uint16
-	// Exposed says that the peer advertises a public address. A cloud may translate that to a private address of the
-	// machine, so only the client's address shows that a packet is from the Internet.
-	Exposed bool
 	// Prepare is told whether anything is published, each time before rules are written. It may be nil.
 	Prepare func(ctx context.Context, publishing bool) error
 	// Site is asked whenever rules are written, and SiteWritten is told when its answer is in the kernel. They must not
@@ -105,10 +102,7 @@ func (p *publisher) write(ctx context.Context, keys iter.Seq[string], selves []S
 	held, _, err := p.holders.look(all, time.Now())
 	if err == nil {
 		for i, self := range selves {
-			rules := publishedRules{
-				self: self, own: p.cfg.Publishing.Own[i], objects: o, site: p.site, hosts: p.hosts,
-				exposed: p.cfg.Publishing.Exposed,
-			}
+			rules := publishedRules{self: self, own: p.cfg.Publishing.Own[i], objects: o, site: p.site, hosts: p.hosts}
 			err = errors.Join(err, p.writeFamily(ctx, i, rules, all, held))
 		}
 	}

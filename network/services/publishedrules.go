@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/private"
 	"github.com/rundigitalplatform/rookery/internal/objects/reach"
 	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
@@ -36,7 +35,6 @@ type publishedRules struct {
 	objects objects
 	site    Site
 	hosts   Hosts
-	exposed bool // see [Publishing.Exposed]
 
 	table    table
 	lookUp   []string
@@ -95,22 +93,6 @@ func (r *publishedRules) match(port published.Port) string {
 	return text
 }
 
-// matchPrivate is the part of a rule that leaves out packets from the Internet. The machine's firewall and programs
-// then get them, as if nothing were published.
-func (r *publishedRules) matchPrivate() string {
-	networks := []string{r.loopback()}
-	for _, network := range private.Networks() {
-		if r.self.has(network.Addr()) {
-			networks = append(networks, network.String())
-		}
-	}
-	ip, set := r.self.family(), strings.Join(networks, " , ")
-	if r.exposed {
-		return fmt.Sprintf("%[1]s saddr { %[2]s } %[1]s daddr { %[2]s }", ip, set)
-	}
-	return fmt.Sprintf("%s daddr { %s }", ip, set)
-}
-
 // publish writes the rule that finds a port, and its chains. Only these change with the endpoints. A port without
 // endpoints is not translated, so the kernel refuses its clients.
 func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, port published.Port) {
@@ -131,7 +113,7 @@ func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, p
 	find := r.match(port) + " goto " + p.name
 	r.services = append(r.services, find)
 	if port.Everywhere() && !published.IsPublicOn(svc, r.self.Node) {
-		find = r.matchPrivate() + " " + find
+		find = r.self.matchPrivate() + " " + find
 	}
 	r.lookUp = append(r.lookUp, find)
 	r.routes = append(r.routes, route{port: port, to: flowTargets(all, to)})
@@ -141,7 +123,7 @@ func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, p
 	}
 	ip, balanced := p.ip(), "cluster-"+p.name
 	p.balance(balanced, to)
-	rules := []string{fmt.Sprintf("%s saddr %s %s saddr set %s goto %s", ip, r.loopback(), ip, r.own, balanced)}
+	rules := []string{fmt.Sprintf("%s saddr %s %s saddr set %s goto %s", ip, r.self.loopback(), ip, r.own, balanced)}
 	if slices.ContainsFunc(to, func(e endpoint) bool { return !e.local }) {
 		rules = append(rules, fmt.Sprintf("%s saddr != %s fib saddr type != local meta mark set %#x",
 			ip, r.self.ClusterCIDR.Masked(), clienttunnel.EntryMark))
@@ -178,13 +160,6 @@ func flowTargets(all, chosen []endpoint) (targets []netip.AddrPort) {
 	return targets
 }
 
-func (r *publishedRules) loopback() string {
-	if r.self.family() == knftables.IPv6Family {
-		return "::1"
-	}
-	return "127.0.0.0/8"
-}
-
 func (r *publishedRules) hook(name string, kind knftables.BaseChainType, at knftables.BaseChainHook, priority int,
 	format string, args ...any) {
 	r.table.chains[name] = nft.Chain{
@@ -202,7 +177,7 @@ func (r *publishedRules) hooks() {
 	}
 	r.table.chains["published"] = nft.Chain{Rules: r.lookUp}
 	r.hook("published-prerouting", knftables.NATType, knftables.PreroutingHook, -98,
-		"fib daddr type local %s daddr != { %s , %s } jump published", ip, never, r.loopback())
+		"fib daddr type local %s daddr != { %s , %s } jump published", ip, never, r.self.loopback())
 	r.hook("published-output", knftables.NATType, knftables.OutputHook, -98,
 		"fib daddr type local %s daddr != { %s } jump published", ip, never)
 }
@@ -212,7 +187,7 @@ func (r *publishedRules) hooks() {
 // both directions; the first one gets it in the port's chain. IPv4's route_localnet would have to be set on the
 // devices towards other peers, and IPv6 has no such setting.
 func (r *publishedRules) loopbackHooks() {
-	args := []any{r.self.family(), r.loopback(), r.own}
+	args := []any{r.self.family(), r.self.loopback(), r.own}
 	r.hook("published-loopback-output", knftables.FilterType, knftables.OutputHook, -101,
 		"%[1]s saddr %[2]s ct status dnat ct direction original ct reply %[1]s daddr %[3]s %[1]s saddr set %[3]s", args...)
 	r.hook("published-loopback-source", knftables.NATType, knftables.PostroutingHook, nft.BeforeSNAT-1,

@@ -13,29 +13,36 @@ import (
 	"github.com/rundigitalplatform/rookery/published"
 )
 
-// ChoosesItsAddresses is false for a Service with published ports that predates [published.PublicAnnotation].
+// ChoosesItsAddresses is false for a Service with published ports or node ports that predates
+// [published.PublicAnnotation].
 func ChoosesItsAddresses(s *corev1.Service) bool {
-	return !published.Is(s) || metav1.HasAnnotation(s.ObjectMeta, published.PublicAnnotation)
+	return !published.Is(s) && !hasNodePorts(s) || metav1.HasAnnotation(s.ObjectMeta, published.PublicAnnotation)
+}
+
+func hasNodePorts(s *corev1.Service) bool {
+	return slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.NodePort != 0 })
+}
+
+// answersAt reports whether a Service that does not choose its addresses admits every client at an address of a peer.
+func answersAt(s *corev1.Service, a netip.Addr) bool {
+	family := corev1.IPv6Protocol
+	if a.Is4() {
+		family = corev1.IPv4Protocol
+	}
+	if !slices.Contains(s.Spec.IPFamilies, family) {
+		return false
+	}
+	ports, _ := published.Of(s) // with an error it has none
+	return hasNodePorts(s) || len(ports) > 0 && ports[0].Everywhere() && len(published.SourceRanges(s)) == 0 &&
+		(!ports[0].Addr.IsValid() || ports[0].Addr.Is4() == a.Is4())
 }
 
 // PublicPorts reports the Services that answer at one of the peer's addresses that is public, only because they predate
 // [published.PublicAnnotation].
 func PublicPorts(self string, addresses []netip.Addr, services []*corev1.Service) (all []admin.Problem) {
 	for _, s := range slices.SortedFunc(slices.Values(services), published.Precedence) {
-		ports, _ := published.Of(s) // with an error it has none
-		if len(ports) == 0 || !ports[0].Everywhere() || len(published.SourceRanges(s)) > 0 || ChoosesItsAddresses(s) {
-			continue
-		}
-		i := slices.IndexFunc(addresses, func(a netip.Addr) bool {
-			family := corev1.IPv6Protocol
-			if a.Is4() {
-				family = corev1.IPv4Protocol
-			}
-			only := ports[0].Addr
-			return private.IsPublic(a) && slices.Contains(s.Spec.IPFamilies, family) &&
-				(!only.IsValid() || only.Is4() == a.Is4())
-		})
-		if i < 0 {
+		i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return private.IsPublic(a) && answersAt(s, a) })
+		if i < 0 || ChoosesItsAddresses(s) {
 			continue
 		}
 		annotate := fmt.Sprintf("rookery -n %s annotate service %s %s", s.Namespace, s.Name, published.PublicAnnotation)

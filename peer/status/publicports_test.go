@@ -28,3 +28,15 @@ func TestPortsThatAreStillPublic(t *testing.T) {
 		}
 	}
 }
+
+// loadBalancerSourceRanges do not apply to node ports.
+func TestNodePortsThatAreStillPublic(t *testing.T) {
+	const service = `{metadata: {namespace: shop, name: db, annotations: {%s}}, spec: {type: LoadBalancer,
+  loadBalancerSourceRanges: [10.0.0.0/8], ipFamilies: [IPv4], ports: [{port: 5432, nodePort: 30432}]}}`
+	for annotations, want := range map[string]int{"": 1, `rookery.io/publish-public: ""`: 0} {
+		services := []*corev1.Service{parse[corev1.Service](service, annotations)}
+		if all := PublicPorts("server", []netip.Addr{netip.MustParseAddr("203.0.113.1")}, services); len(all) != want {
+			t.Errorf("with the annotations {%s}: got %+v", annotations, all)
+		}
+	}
+}
