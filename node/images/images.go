@@ -218,9 +218,11 @@ func (m *Manager) Load(ctx context.Context, archive io.Reader) ([]string, error)
 	if err != nil {
 		return nil, fmt.Errorf("decompress the archive: %w", err)
 	}
-	names, digests, err := m.load(ctx, plain)
+	ctx, refuse := context.WithCancelCause(ctx)
+	defer refuse(nil)
+	names, digests, err := m.load(ctx, m.whileItFits(plain, refuse))
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	return m.noteLoaded(ctx, names, digests)
 }

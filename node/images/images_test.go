@@ -388,3 +388,18 @@ func TestCompressedArchive(t *testing.T) {
 		t.Error("a damaged archive was loaded")
 	}
 }
+
+func TestAnArchiveThatCannotBeUnpackedIsRefused(t *testing.T) {
+	for total, want := range map[int64]error{100 * mib: nil, 6 * mib: ErrNoRoom} {
+		var archive bytes.Buffer
+		spec := image.Spec{Names: []string{"localhost/x:1"}, Files: []image.File{{Path: "/large", Data: make([]byte, 10*mib)}}}
+		if err := image.Write(&archive, spec); err != nil {
+			t.Fatal(err)
+		}
+		d := newDesk(t, filepath.Join(t.TempDir(), "book"), Policy{})
+		d.total = total
+		if _, err := d.Load(t.Context(), &archive); !errors.Is(err, want) {
+			t.Errorf("on a disk of %d bytes: %v", total, err)
+		}
+	}
+}

@@ -3,8 +3,13 @@ package images
 import (
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"time"
+
+	"github.com/docker/go-units"
+
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 )
 
 const (
@@ -44,6 +49,23 @@ func (m *Manager) room(size int64) error {
 		return ErrNoRoom
 	}
 	return nil
+}
+
+// whileItFits returns a reader that fails when the disk has no space to unpack the part of the archive that was read.
+// The engine reports only a broken upload then, so refuse gets the reason. A disk that cannot be measured is left to the
+// engine.
+func (m *Manager) whileItFits(archive io.Reader, refuse func(error)) io.Reader {
+	return system.Checked(archive, func(read int64) error {
+		disk, unknown := m.cfg.Disk()
+		spare := system.Space{Size: disk.Total, Free: disk.Free}.Spare()
+		if unknown != nil || read <= spare {
+			return nil
+		}
+		err := fmt.Errorf("%w: the archive unpacks to at least %s, and the disk with the images has %s to spare; "+
+			"free space there", ErrNoRoom, units.BytesSize(float64(read)), units.BytesSize(float64(spare)))
+		refuse(err)
+		return err
+	})
 }
 
 // ReclaimCopies removes what [Manager.Reclaim] has just spared for the pods of other peers. It is the last thing to

@@ -10,41 +10,57 @@ import (
 const (
 	// maxReserve is what a large file system keeps free for its other users. A small one keeps a twentieth.
 	maxReserve = 1 << 30
-	// spareEvery is how many bytes [WhileSpare] passes between two measurements. So a small file is never refused.
-	spareEvery = 4 << 20
+	// checkEvery is how many bytes [Checked] passes between two checks. So a small file is never refused.
+	checkEvery = 4 << 20
 )
 
-// Spare returns how many bytes a large write may add to the file system of dir without filling it. It is
-// [math.MaxInt64] if the file system does not report its size.
+// Spare returns how many bytes a large write may add without filling the file system. It is [math.MaxInt64] if the file
+// system does not report its size.
+func (s Space) Spare() int64 {
+	if s.Size == 0 {
+		return math.MaxInt64
+	}
+	return max(0, s.Free-min(s.Size/20, maxReserve))
+}
+
+// Spare returns [Space.Spare] for the file system of dir.
 func Spare(dir string) (int64, error) {
 	space, err := Linux{}.Space(dir)
-	if err != nil || space.Size == 0 {
-		return math.MaxInt64, err
-	}
-	return max(0, space.Free-min(space.Size/20, maxReserve)), nil
+	return space.Spare(), err
 }
 
 // WhileSpare returns a reader for data of unknown size that is written to dir. It fails with [syscall.ENOSPC] when
 // nothing is [Spare] there.
-func WhileSpare(r io.Reader, dir string) io.Reader { return &spareReader{r: r, dir: dir} }
-
-type spareReader struct {
-	r         io.Reader
-	dir       string
-	unchecked int
+func WhileSpare(r io.Reader, dir string) io.Reader {
+	return Checked(r, func(int64) error {
+		spare, err := Spare(dir)
+		if err == nil && spare == 0 {
+			return fmt.Errorf("stopped before the disk was full: %w", syscall.ENOSPC)
+		}
+		return err
+	})
 }
 
-func (s *spareReader) Read(p []byte) (int, error) {
-	if s.unchecked >= spareEvery {
-		spare, err := Spare(s.dir)
-		if err != nil {
+// Checked returns a reader that calls check every few megabytes, with the number of bytes read so far. An error from
+// check fails the read.
+func Checked(r io.Reader, check func(read int64) error) io.Reader {
+	return &checkedReader{r: r, check: check}
+}
+
+type checkedReader struct {
+	r             io.Reader
+	check         func(read int64) error
+	read, checked int64
+}
+
+func (c *checkedReader) Read(p []byte) (int, error) {
+	if c.read-c.checked >= checkEvery {
+		if err := c.check(c.read); err != nil {
 			return 0, err
 		}
-		if s.unchecked = 0; spare == 0 {
-			return 0, fmt.Errorf("stopped before the disk was full: %w", syscall.ENOSPC)
-		}
+		c.checked = c.read
 	}
-	n, err := s.r.Read(p)
-	s.unchecked += n
+	n, err := c.r.Read(p)
+	c.read += int64(n)
 	return n, err
 }
