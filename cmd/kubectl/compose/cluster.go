@@ -42,6 +42,7 @@ func (s *session) client() (deploy.Client, error) {
 	if *s.cluster.APIServer == "" {
 		s.failover.Redirect(config, s.cluster.ToRawKubeConfigLoader(), s.ErrOut)
 	}
+	config.Wrap(s.outdated.Wrap)
 	shared, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return client, fmt.Errorf("read kubeconfig: %w", err)

@@ -1,6 +1,10 @@
 package compose
 
 import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
 	"github.com/rundigitalplatform/rookery/compose/load"
+	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
 	"github.com/rundigitalplatform/rookery/published"
 )
 
@@ -186,6 +191,23 @@ func TestWithoutADaemon(t *testing.T) {
 		out, code := typed("compose --server "+server+" "+verb, "")
 		if code != 1 || !strings.Contains(out, "is rookery running there?") || strings.Contains(out, "/api/") {
 			t.Errorf("%s: exit code %d: %s", verb, code, out)
+		}
+	}
+}
+
+func TestAnOutdatedListFails(t *testing.T) {
+	inProject(t)
+	t.Setenv("KUBECONFIG", os.DevNull)
+	for quorum, want := range map[bool]int{true: 0, false: 3} {
+		peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if w.Header().Set("Content-Type", "application/json"); !quorum {
+				outdated.Mark(w.Header(), errors.New("no quorum"))
+			}
+			fmt.Fprint(w, `{"kind": "ConfigMapList", "apiVersion": "v1"}`)
+		}))
+		defer peer.Close()
+		if out, code := typed("compose --server "+peer.URL+" ls", ""); code != want || !strings.Contains(out, "NAME") {
+			t.Errorf("with a quorum %t: exit code %d: %s", quorum, code, out)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
 )
 
 // interruptedCode is the exit code after Ctrl-C.
@@ -36,7 +38,10 @@ func Main(args []string, streams genericiooptions.IOStreams) int {
 	s := &session{IOStreams: streams}
 	root := newRoot(s)
 	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	verb, err := root.ExecuteContextC(ctx)
+	if err == nil && slices.Contains([]string{"ps", "ls", "images", "volumes"}, verb.Name()) {
+		err = s.outdated.Err()
+	}
 	if ended, ok := err.(*deploy.ExitError); ok && ended.Reason == "" { // not errors.As: what wraps or joins it has more to say
 		return ended.Code
 	}
@@ -53,6 +58,8 @@ func Main(args []string, streams genericiooptions.IOStreams) int {
 	fmt.Fprintln(streams.ErrOut, "rookery:", printable.Text(s.explain(err)))
 	if ended, ok := errors.AsType[*deploy.ExitError](err); ok {
 		return ended.Code
+	} else if stale, ok := errors.AsType[outdated.Error](err); ok {
+		return stale.ExitCode()
 	}
 	return 1
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
 	"github.com/rundigitalplatform/rookery/compose/load"
+	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
 )
 
 // session is one command line: the flags that all verbs share, and where they print.
@@ -40,6 +41,7 @@ type session struct {
 	printer  *printer
 	server   string // the URL of the peer, once there is a client
 	failover failover.Finder
+	outdated outdated.Detector
 }
 
 func (s *session) addFlags(c *cobra.Command) {
