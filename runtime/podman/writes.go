@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -36,7 +36,7 @@ func (r *Runtime) WrittenFile(ctx context.Context, id string) (string, error) {
 // firstFile searches a writable layer. It skips what the engine creates there: /etc/mtab, and an empty file for each
 // mount point.
 func firstFile(ctx context.Context, layer string, mounts []string) (found string, _ error) {
-	err := filepath.WalkDir(layer, func(at string, entry fs.DirEntry, err error) error {
+	err := longpath.Walk(layer, func(at string, entry longpath.Entry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
 			info, err = entry.Info()

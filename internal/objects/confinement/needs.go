@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/pod-security-admission/api"
@@ -47,8 +48,13 @@ func BeyondBaseline(pod *corev1.PodTemplateSpec) ([]string, error) {
 	return needs.Machine, err
 }
 
+// standards is built once, because admission and status check many pods.
+var standards = sync.OnceValues(func() (policy.Evaluator, error) {
+	return policy.NewEvaluator(policy.DefaultChecks(), nil)
+})
+
 func needsOfPod(pod *corev1.PodTemplateSpec) (Needs, error) {
-	checks, err := policy.NewEvaluator(policy.DefaultChecks(), nil)
+	checks, err := standards()
 	if err != nil {
 		return Needs{}, fmt.Errorf("load the Pod Security Standards: %w", err)
 	}
