@@ -37,7 +37,7 @@ const config = `config=${ROOKERY_CONFIG:-/etc/rookery/config.yaml}; umask 077; m
 // podmanLog is where [configs.PodmanLog] is on a machine without the package.
 const podmanLog = "/etc/systemd/system/podman.service.d/10-rookery.conf"
 
-// logindDropIn is where [configs.Logind] is on a machine without the package.
+// logindDropIn is the path at which [configs.Logind] is installed if the machine has no Rookery package.
 const logindDropIn = "/etc/systemd/logind.conf.d/zz-rookery.conf"
 
 // Add returns what makes a machine a peer; nothing for a member of the wished cluster. Wherever the steps are

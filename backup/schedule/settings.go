@@ -14,7 +14,7 @@ type Settings struct {
 	To    string // see blobstore.Open; "": none is made
 	Every time.Duration
 	Keep  int // older ones are deleted; those made by hand neither count nor go
-	// Key encrypts them. While it is nil none is made: see [Site.CreateKey].
+	// Key encrypts the backups. If it is nil, the leader calls [Site.CreateKey] before the first backup.
 	Key *backup.Key
 	// KeyUnshown means that Key is a created passphrase which no user has seen, so only the cluster has it.
 	KeyUnshown bool

@@ -33,7 +33,8 @@ type backupConfig struct {
 }
 
 func (c *backupConfig) flags(f *pflag.FlagSet) {
-	f.StringVar(&c.To, "backup-to", "", "where the leader keeps backups: a directory, such as an NFS mount that every peer has, or s3://BUCKET/PREFIX; the same on every peer")
+	f.StringVar(&c.To, "backup-to", "", "where the leader keeps backups: a directory, such as an NFS mount that every "+
+		"peer has, or s3://BUCKET/PREFIX; the same on every peer")
 	f.Var(cli.DurationOrZero(&c.Every, 24*time.Hour), "backup-every", "how often it makes one, such as 6h or 1d")
 	f.IntVar(&c.Keep, "backup-keep", 7, "how many there are; the oldest are deleted, and none that was made by hand")
 	f.StringVar(&c.KeyFile, "backup-key-file", "", "file with the passphrase, or the public key of age-keygen, that encrypts them; "+

@@ -48,7 +48,7 @@ func tokenCreateCommand() *cobra.Command {
 				_, err := fmt.Fprintln(c.OutOrStdout(), t.Token)
 				return err
 			}
-			// A here-string keeps the token out of the arguments of every process, also of a sudo before the line.
+			// The token goes to standard input, so ps shows it in neither rookery's arguments nor sudo's.
 			_, err := fmt.Fprintf(c.OutOrStdout(), "rookery up --join %s --detach --token - <<<%s\n", t.Address, t.Token)
 			fmt.Fprintf(c.ErrOrStderr(), "Paste this line on the next machine. The token is good for %s and for any "+
 				"number of machines;\n`rookery token revoke %s` ends it sooner.\n", ago(expires), t.ID)

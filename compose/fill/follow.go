@@ -104,7 +104,7 @@ func (f Filler) download(ctx context.Context, claim *v1.PersistentVolumeClaim) (
 	return content, stat.ETag, err
 }
 
-// sendEdit writes the file in place, unless a service has changed it since [Filler.compare].
+// sendEdit overwrites the claim's file with the edit. It fails if a service has changed the file since [Filler.compare].
 func (f Filler) sendEdit(ctx context.Context, claim *v1.PersistentVolumeClaim, edit *compose.FileEdit) error {
 	if _, err := f.onFile("PUT", claim).SetHeader("If-Match", edit.ETag).Body(edit.Content).DoRaw(ctx); err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 )
 
-// backup answers with the file, which is not encrypted here: the connection is. A client of an earlier version that
-// does not ask for the keys of Secrets may store it unencrypted.
+// backup sends a backup, which only TLS encrypts. It includes the keys of Secrets only on request, because the command
+// of version 0.5.0 omits that request when it stores the file unencrypted.
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	b, err := s.Backup(r.Context(), r.URL.Query().Has("keys"))
 	if err != nil {

@@ -1,5 +1,6 @@
-// Package session names a series of reads of volumes, such as those of one backup. A peer gives a session all volumes
-// of a consistency group as they were at one moment. The name travels in a context, and between peers in a request.
+// Package session identifies a series of volume reads, such as those of one backup. Within a session, a peer serves all
+// volumes of a consistency group from snapshots of the same moment. The session ID is passed in a context, and between
+// peers as a query parameter.
 package session
 
 import "context"

@@ -12,8 +12,8 @@ import (
 // MachineStops tells whether systemd is shutting this machine down or rebooting it. SIGTERM alone does not say so: it
 // also comes for a restart of the daemon. Without systemd, or without its answer in a second, it is false.
 //
-// If the machine stops, MachineStops asks systemd to wait that long for the daemon: an upgrade of the program alone
-// leaves a unit with a shorter TimeoutStopSec.
+// During a shutdown, MachineStops also asks systemd to extend the daemon's stop timeout to timeout. The unit file may
+// have a shorter TimeoutStopSec, because an upgrade by bundle replaces only the program.
 func MachineStops(timeout time.Duration, log *slog.Logger) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

@@ -50,6 +50,6 @@ type BackupKeys struct {
 	Earlier [][]byte `json:"earlier,omitempty"`
 	// ResticPassword is nil if it is Key.
 	ResticPassword []byte `json:"resticPassword,omitempty"`
-	// Unshown means that the leader has created Key, and no user has seen it.
+	// Unshown means that the leader generated Key, and `backup schedule --show-key` has not printed it yet.
 	Unshown bool `json:"unshown,omitempty"`
 }
