@@ -135,6 +135,9 @@ func differs(a, b *object) bool { return !equality.Semantic.DeepEqual(essence(a)
 
 // write makes the cluster have an object. It waits for its kind to be served, and for webhooks to answer.
 func (p *pass) write(ctx context.Context, want *object) error {
+	if p.skips(want) {
+		return nil
+	}
 	patience := driftPatience
 	if p.mode == updating {
 		patience = p.timeout(ctx)

@@ -16,6 +16,10 @@ import (
 // errNoKeyLeft keeps a mistake in a manifest from opening the site to unsigned bundles.
 var errNoKeyLeft = errors.New("no key is left to sign bundles: add the next key as a value, or with `rookery bundle trust`")
 
+// distrustedSuffix ends the name of the blank entry that [Store.Set] writes. A manifest may have an entry whose name is the
+// key's ID alone, and would overwrite that one.
+const distrustedSuffix = ".distrusted"
+
 // keysIn returns the keys that the data of the ConfigMap trusts. A blank value revokes a key: the one that was stored
 // under that name, and any key whose ID is that name. A manifest can overwrite an entry that another writer has added,
 // but cannot remove it.
@@ -23,7 +27,7 @@ func keysIn(data map[string]string) (keys []bundle.PublicKey, err error) {
 	var revoked []string
 	for _, name := range slices.Sorted(maps.Keys(data)) {
 		if isBlank(data[name]) {
-			revoked = append(revoked, strings.ToUpper(name))
+			revoked = append(revoked, revokedID(name))
 			continue
 		}
 		key, err := bundle.ParsePublicKey(data[name])
@@ -39,6 +43,11 @@ func keysIn(data map[string]string) (keys []bundle.PublicKey, err error) {
 		return nil, errNoKeyLeft
 	}
 	return keys, nil
+}
+
+// revokedID returns the ID of the key that a blank entry of this name revokes.
+func revokedID(name string) string {
+	return strings.ToUpper(strings.TrimSuffix(name, distrustedSuffix))
 }
 
 func isBlank(value string) bool { return strings.TrimSpace(value) == "" }
@@ -67,14 +76,15 @@ func (s Store) Keys(ctx context.Context) ([]bundle.PublicKey, error) {
 	return keys, nil
 }
 
-// Set trusts a key, or stops trusting it. The ConfigMap is deleted with its last key.
+// Set trusts a key, or revokes it, also against later manifests that have it. The ConfigMap is deleted with its last key.
 func (s Store) Set(ctx context.Context, key bundle.PublicKey, trusted bool) error {
 	return s.change(ctx, keysName, func(data map[string]string) error {
 		maps.DeleteFunc(data, func(name, text string) bool {
 			other, err := bundle.ParsePublicKey(text)
-			return err == nil && key.Equal(other) || isBlank(text) && strings.EqualFold(name, key.ID())
+			return err == nil && key.Equal(other) || isBlank(text) && revokedID(name) == key.ID()
 		})
 		if !trusted {
+			data[key.ID()+distrustedSuffix] = ""
 			if _, err := keysIn(data); errors.Is(err, errNoKeyLeft) {
 				clear(data)
 			}

@@ -69,3 +69,20 @@ func TestCommandsWorkBesideARevokedKey(t *testing.T) {
 		}
 	}
 }
+
+func TestAManifestDoesNotBringBackADistrustedKey(t *testing.T) {
+	stolen, other := newKey(t), newKey(t)
+	site := siteWith(map[string]string{"fleet": stolen.String(), "other": other.String()})
+	if err := site.Set(t.Context(), stolen, false); err != nil {
+		t.Fatal(err)
+	}
+	if err := site.change(t.Context(), keysName, func(data map[string]string) error {
+		data["fleet"], data[stolen.ID()] = stolen.String(), stolen.String()
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if keys, err := site.Keys(t.Context()); err != nil || !slices.EqualFunc(keys, []bundle.PublicKey{other}, bundle.PublicKey.Equal) {
+		t.Errorf("the keys are %v (%v)", keys, err)
+	}
+}
