@@ -61,10 +61,12 @@ func (c *Client) Recipe(ctx context.Context, source *delivery.Source) (revisions
 		if err := c.readVariables(ctx, source.Namespace, from, variables); err != nil {
 			return revisions.Recipe{}, fmt.Errorf("read the variables of variablesFrom in %s: %w", source.Namespace, err)
 		}
-		if maps.Copy(recipe.Variables, variables); from.Secret == manage.VariablesName(source) {
-			recipe.SecretVariables = slices.Sorted(maps.Keys(variables))
+		if maps.Copy(recipe.Variables, variables); from.Secret != "" {
+			recipe.SecretVariables = slices.AppendSeq(recipe.SecretVariables, maps.Keys(variables))
 		}
 	}
+	slices.Sort(recipe.SecretVariables)
+	recipe.SecretVariables = slices.Compact(recipe.SecretVariables)
 	maps.Copy(recipe.Variables, source.Spec.Variables)
 	return recipe, nil
 }
