@@ -58,6 +58,8 @@ type Site struct {
 	Answering map[netip.Addr]string
 	// Ports says by the name of a peer who has some of Needs.Ports there. A peer that was not asked is left out.
 	Ports map[string]published.Machine
+	// Services are those that the project has now. They are known only to `up`.
+	Services []*v1.Service
 	// KeepWrites: a file that is mounted for writing gets a claim. Otherwise each pod has a copy of the file, as suits
 	// manifests and repositories.
 	KeepWrites bool

@@ -241,6 +241,9 @@ func (u *upgrade) observe() error {
 	for _, claim := range claims {
 		u.survey.Site.Claims[claim.Name] = claim
 	}
+	if u.survey.Site.Services, err = allTyped[v1.Service](u.before.objects.of(kindService)); err != nil {
+		return err
+	}
 	u.survey.Observe(u.before.homes())
 	u.survey.Site.Several = u.before.shapes(u.model, u.survey.Site.Nodes)
 	u.survey.Site.Guests, u.survey.Site.Mounted = u.guests(), u.before.mounted()

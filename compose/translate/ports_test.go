@@ -95,6 +95,22 @@ func TestPortsArePublicOnlyWhereTheUserAsked(t *testing.T) {
 	}
 }
 
+func TestALaterUpOnAPeerOpensNoPort(t *testing.T) {
+	site := siteWithHolders()
+	site.Local = ""
+	site.Services = objectsOf[*v1.Service](translatedAt(t, site, withPorts(`"81:80"`)))
+	for _, svc := range site.Services {
+		if published.Is(svc) {
+			svc.Annotations[published.PublicAnnotation] = "" // as admission does
+		}
+	}
+	site.Local = "a"
+	later := objectOf[*v1.Service](translatedAt(t, site, withPorts(`"81:80"`)), "web-ports")
+	if peers := later.Annotations[published.PublicAnnotation]; peers != "" {
+		t.Errorf("the port is public on %q", peers)
+	}
+}
+
 func TestAFreePortStaysUnlessAnotherHasIt(t *testing.T) {
 	chosen := func(holders ...published.Holder) published.Port {
 		o := translatedAt(t, siteWithHolders(holders...), withPorts("80"))

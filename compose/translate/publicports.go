@@ -6,13 +6,16 @@ import (
 	"slices"
 	"strings"
 
+	v1 "k8s.io/api/core/v1"
+
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/leaf/private"
 	"github.com/rundigitalplatform/rookery/published"
 )
 
 // publicPeers returns the peers at whose public addresses the mappings of one pod answer. By default that is the
-// project's host, where Docker would have opened them. It is nil if the project has no host.
+// project's host, where Docker would have opened them. It is nil if the project has no host, or if its ports are closed
+// there: a project that was deployed from elsewhere gets its host at a later `up`, which must not open them.
 func (t *translation) publicPeers(mappings []mapping) []string {
 	if len(mappings) == 0 {
 		return nil
@@ -28,7 +31,10 @@ func (t *translation) publicPeers(mappings []mapping) []string {
 		}
 	}
 	host := t.namespace.Annotations[compose.GatewayAnnotation]
-	if chosen != nil || host == "" {
+	closedThere := func(svc *v1.Service) bool {
+		return maps.Equal(svc.Spec.Selector, first.pod.selector()) && !published.IsPublicOn(svc, host)
+	}
+	if chosen != nil || host == "" || slices.ContainsFunc(t.site.Services, closedThere) {
 		return chosen
 	}
 	closed := t.otherPublicPeers(host)
