@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -37,6 +38,17 @@ func TestNodePortsThatAreStillPublic(t *testing.T) {
 		services := []*corev1.Service{parse[corev1.Service](service, annotations)}
 		if all := PublicPorts("server", []netip.Addr{netip.MustParseAddr("203.0.113.1")}, services); len(all) != want {
 			t.Errorf("with the annotations {%s}: got %+v", annotations, all)
+		}
+	}
+}
+
+func TestAnEmptyListOfSourcesIsReported(t *testing.T) {
+	const service = `{metadata: {annotations: {service.beta.kubernetes.io/load-balancer-source-ranges: "%s"}},
+  spec: {type: LoadBalancer, loadBalancerClass: rookery/peers}}`
+	for ranges, want := range map[string]bool{"": true, "10.0.0.0/8": false} {
+		o := Objects{Services: []*corev1.Service{parse[corev1.Service](service, ranges)}}
+		if all := (comparison{Objects: o}).services(nil); strings.Contains(fmt.Sprint(all), "admits no client") != want {
+			t.Errorf("with %q: got %+v", ranges, all)
 		}
 	}
 }

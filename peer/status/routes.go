@@ -44,6 +44,13 @@ func (c comparison) services(sets []workload) (all []admin.Problem) {
 		if s.Spec.Type == corev1.ServiceTypeLoadBalancer && len(s.Status.LoadBalancer.Ingress) == 0 && !published.Is(s) {
 			all = append(all, c.about("Service", s, c.noAddress(s)))
 		}
+		if ranges := published.SourceRanges(s); s.Spec.Type == corev1.ServiceTypeLoadBalancer && slices.Equal(ranges, []string{""}) {
+			all = append(all, c.about("Service", s, admin.Problem{
+				ID: "sources", Severity: admin.Warning,
+				What: "admits no client: its annotation " + corev1.AnnotationLoadBalancerSourceRangesKey + " is empty",
+				Do:   "list the clients' networks there, or remove the annotation: " + command("edit service", s),
+			}))
+		}
 		if why := c.leadsNowhere(s, served[s.Namespace+"/"+s.Name], sets); why != "" {
 			all = append(all, c.about("Service", s, admin.Problem{
 				Early: admin.Hidden, Patience: settleTime, What: "has no endpoints: " + why,
