@@ -13,10 +13,12 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/wire/execwire"
 )
 
 // RunOptions are the flags of `run`.
@@ -230,9 +232,7 @@ func (p *Project) attend(ctx context.Context, w *workload, streams Streams) erro
 		options := &v1.PodAttachOptions{Container: container, Stdin: true, Stdout: true, TTY: streams.Tty}
 		go func() { // it is not waited for: a read of Stdin cannot be ended
 			err := p.stream(attached, w.Name, "attach", in, options)
-			// A container that has ended needs no input. Its status may take a moment to say so.
-			if err != nil && backoff.Sleep(attached, tellAfter) &&
-				p.stillRuns(attached, Container{Pod: w.Name, Container: container}) {
+			if err != nil && p.needsInput(attached, Container{Pod: w.Name, Container: container}, err) {
 				fail(fmt.Errorf("attach to its input: %w", err))
 			}
 		}()
@@ -269,6 +269,21 @@ func (p *Project) attend(ctx context.Context, w *workload, streams Streams) erro
 		return fmt.Errorf("the output of %s may be incomplete: %w", w.key(), err)
 	}
 	return Exit(code)
+}
+
+// needsInput reports whether a container still runs after a failure to attach to it. A peer refuses to attach to a
+// container that has ended, and under load the pod's status can say so much later.
+func (p *Project) needsInput(ctx context.Context, c Container, failure error) bool {
+	patience := outage
+	if errors.Is(failure, execwire.ErrBroken) || apierrors.IsForbidden(failure) {
+		patience = tellAfter
+	}
+	for waited := time.Duration(0); waited < patience; waited += tellAfter {
+		if !backoff.Sleep(ctx, tellAfter) || !p.stillRuns(ctx, c) {
+			return false
+		}
+	}
+	return true
 }
 
 // endRun takes away the ports of a one-off container, and the container too if remove is set or it has not started.
