@@ -193,6 +193,7 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 		return nil, err
 	}
 	u.refuseCopiesInUse()
+	u.warnOfUnclaimedReplicas()
 	u.refuseHandedBack()
 	findings := u.findings(services)
 	u.notes = filter(findings, isNote)
