@@ -15,6 +15,8 @@ const (
 	SourceAnnotation = alias.SourceAnnotation
 	// FilledAnnotation has the fingerprint that the source had when the claim was filled from it.
 	FilledAnnotation = "compose.rookery.io/filled"
+	// FollowingPrefix begins the [FilledAnnotation] of a single file whose edits are sent to its claim.
+	FollowingPrefix = "content-"
 	// DirectoryAnnotation identifies the project's directory from which the claim was filled, also after a rename.
 	DirectoryAnnotation = "compose.rookery.io/directory"
 	// VolumeLabelsAnnotation has the labels of a volume, as JSON.

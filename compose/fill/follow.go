@@ -23,7 +23,7 @@ type version struct {
 	mode fs.FileMode
 }
 
-const versionFormat = "content-%s-%o"
+const versionFormat = compose.FollowingPrefix + "%s-%o"
 
 func (v version) String() string { return fmt.Sprintf(versionFormat, v.hash, uint32(v.mode)) }
 
@@ -71,8 +71,8 @@ func (f Filler) compare(ctx context.Context, fill *compose.Fill, claim *v1.Persi
 		}
 		if hash := hashContent(claim, theirs); hash != sent.hash && hash != ours.hash {
 			return refusal("%s was edited here, and a service has changed it too. Get the service's version with "+
-				"`rookery compose cp`, and merge it into yours. Then, or to discard it: "+
-				"`rookery -n %s annotate --overwrite pvc %s %s=%s`",
+				"`rookery volumes export %s/%s - | tar xO`, and merge it into yours. Then, or to discard it: "+
+				"`rookery -n %[2]s annotate --overwrite pvc %s %s=%s`",
 				fill.Source, claim.Namespace, claim.Name, compose.FilledAnnotation, version{hash, sent.mode})
 		}
 		fill.Edit = &compose.FileEdit{Content: content, ETag: etag}

@@ -383,6 +383,17 @@ func TestAWritableFileIsKeptInAClaim(t *testing.T) {
 	}
 }
 
+func TestAnEmptiedFileIsStillFollowed(t *testing.T) {
+	site, file := threePeers(), withVolumes("./text:/etc/a.conf")
+	site.KeepWrites = true
+	claim := objectsOf[*v1.PersistentVolumeClaim](translatedAt(t, site, file, "text", "a"))[0]
+	claim.Annotations[compose.FilledAnnotation] = compose.FollowingPrefix + "0a-644"
+	site.Claims = map[string]*v1.PersistentVolumeClaim{claim.Name: claim}
+	if fills := translatedAt(t, site, file, "text", "").Fills; len(fills) != 1 || !fills[0].Follows {
+		t.Errorf("the fills are %+v", fills)
+	}
+}
+
 func TestDataThatARenameLeavesBehindIsWarnedOf(t *testing.T) {
 	const volumes = "\nvolumes: {old: , new: }"
 	site := after(translated(t, withVolumes("./data:/d, old:/v")+volumes), threePeers())

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/rundigitalplatform/rookery/compose"
 )
@@ -39,11 +40,18 @@ func (m *mounting) isData(u user, info fs.FileInfo) bool {
 	return info.Size() == 0 || bytes.HasPrefix(head, []byte(sqliteMagic))
 }
 
-// follows reports whether a tree is a single file whose edits are sent to its claim.
+// follows reports whether a tree is a single file whose edits are sent to its claim. A file that has been followed so far
+// stays so, also if an edit has emptied it.
 func (m *mounting) follows(tr *tree) bool {
 	info, err := m.stat(tr.source)
-	return err == nil && info.Mode().IsRegular() && tr.kind == compose.FileClaim && len(tr.users) > 0 &&
-		!slices.ContainsFunc(tr.users, func(u user) bool { return m.isData(u, info) })
+	if err != nil || !info.Mode().IsRegular() || tr.kind != compose.FileClaim || len(tr.users) == 0 {
+		return false
+	}
+	if claim := m.site.Claims[tr.claim]; claim != nil && info.Size() <= maxContent &&
+		strings.HasPrefix(claim.Annotations[compose.FilledAnnotation], compose.FollowingPrefix) {
+		return true
+	}
+	return !slices.ContainsFunc(tr.users, func(u user) bool { return m.isData(u, info) })
 }
 
 // head returns the first bytes of a file. One that cannot be read has none here, and is refused where it is copied.
