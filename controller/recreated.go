@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -30,17 +31,19 @@ func (p *provisioner) checkEmpty(ctx context.Context, claim *corev1.PersistentVo
 	if p.cfg.Kept == nil || isDisposable(claim) {
 		return nil
 	}
-	since, applied, err := p.appliedBySource(ctx, claim)
-	if !applied || err != nil {
+	origin, err := p.sourceOf(ctx, claim)
+	if err != nil {
 		return err
 	}
-	cure, err := p.formerData(ctx, claim, since)
-	if cure == "" || err != nil {
+	why, err := p.formerData(ctx, claim, origin)
+	if why == "" && volume.AwaitsFormerData(claim) {
+		why = "whose data is no longer kept: delete the claim and restore it from a backup"
+	}
+	if why == "" || err != nil {
 		return err
 	}
-	return refuse("a Source has recreated the deleted claim, whose data still exists: %s. "+
-		"To start empty instead, run `rookery -n %s annotate pvc %s %s=true`",
-		cure, claim.Namespace, claim.Name, delivery.ReplaceableAnnotation)
+	return refuse("a Source has recreated the deleted claim, %s. To start empty instead, run `rookery -n %s annotate pvc %s %s=true`",
+		why, claim.Namespace, claim.Name, delivery.ReplaceableAnnotation)
 }
 
 // isDisposable reports whether a claim may start empty: its owner says so, or Compose deletes it routinely.
@@ -49,35 +52,48 @@ func isDisposable(claim *corev1.PersistentVolumeClaim) bool {
 		metav1.HasAnnotation(claim.ObjectMeta, replica.NumberAnnotation)
 }
 
-// appliedBySource reports whether a claim comes from a Source: directly, in a Compose project, or through a StatefulSet.
-// since is when that StatefulSet was created, or zero.
-func (p *provisioner) appliedBySource(ctx context.Context, claim *corev1.PersistentVolumeClaim) (since time.Time, _ bool, _ error) {
-	if claim.Labels[delivery.SourceLabel] != "" {
-		return since, true, nil
+// sourced says how a claim comes from a Source.
+type sourced struct {
+	owner string    // the Source's [delivery.Source.Owner]; "": the claim comes from no Source
+	since time.Time // when the StatefulSet that made the claim was created; zero without a StatefulSet
+}
+
+// sourceOf finds the Source of a claim: directly, through a Compose project, or through a StatefulSet.
+func (p *provisioner) sourceOf(ctx context.Context, claim *corev1.PersistentVolumeClaim) (sourced, error) {
+	if owner := claim.Labels[delivery.SourceLabel]; owner != "" {
+		return sourced{owner: owner}, nil
 	}
 	if claim.Labels[projectLabel] != "" {
 		sources, err := p.sources(ctx)
-		return since, slices.ContainsFunc(sources, func(s delivery.Source) bool {
-			return slices.ContainsFunc(s.Status.Inventory, func(i delivery.Item) bool {
+		for _, s := range sources {
+			if slices.ContainsFunc(s.Status.Inventory, func(i delivery.Item) bool {
 				return i.Kind == delivery.KindComposeProject && i.Namespace == claim.Namespace
-			})
-		}), err
+			}) {
+				return sourced{owner: s.Owner()}, nil
+			}
+		}
+		return sourced{}, err
 	}
 	sets, err := p.client.AppsV1().StatefulSets(claim.Namespace).List(ctx, metav1.ListOptions{LabelSelector: delivery.SourceLabel})
 	if err != nil {
-		return since, false, fmt.Errorf("list the StatefulSets of namespace %s: %w", claim.Namespace, err)
+		return sourced{}, fmt.Errorf("list the StatefulSets of namespace %s: %w", claim.Namespace, err)
 	}
-	i := slices.IndexFunc(sets.Items, func(set appsv1.StatefulSet) bool { made, _ := madeBy(&set, claim.Name); return made })
-	if i < 0 {
-		return since, false, nil
+	for _, set := range sets.Items {
+		if made, _ := madeBy(&set, claim.Name); made {
+			return sourced{set.Labels[delivery.SourceLabel], set.CreationTimestamp.Time}, nil
+		}
 	}
-	return sets.Items[i].CreationTimestamp.Time, true, nil
+	return sourced{}, nil
 }
 
-// formerData says how to get the data of a deleted claim of the same name, or returns "" if there is none. Unless since
-// is zero, only data from before that time counts: a StatefulSet that replaces a claim of its own is resetting a replica.
-func (p *provisioner) formerData(ctx context.Context, claim *corev1.PersistentVolumeClaim, since time.Time) (string, error) {
-	counts := func(at time.Time) bool { return since.IsZero() || at.Before(since) }
+// formerData describes the data of a deleted claim of the same name, or returns "" if there is none. For a StatefulSet,
+// only data from before its creation counts: a StatefulSet that replaces a claim of its own is resetting a replica.
+func (p *provisioner) formerData(ctx context.Context, claim *corev1.PersistentVolumeClaim, origin sourced) (string, error) {
+	if origin.owner == "" {
+		return "", nil
+	}
+	const exists = "whose data still exists: "
+	counts := func(at time.Time) bool { return origin.since.IsZero() || at.Before(origin.since) }
 	volumes, err := p.volumes.List(labels.Everything())
 	if err != nil {
 		return "", fmt.Errorf("list volumes: %w", err)
@@ -87,9 +103,9 @@ func (p *provisioner) formerData(ctx context.Context, claim *corev1.PersistentVo
 		if volume.Name(pv) != "" && ref != nil && ref.Namespace == claim.Namespace && ref.Name == claim.Name &&
 			ref.UID != claim.UID && counts(pv.CreationTimestamp.Time) {
 			if pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
-				return "wait until " + volume.Home(pv) + " has finished deleting volume " + pv.Name, nil
+				return exists + "wait until " + volume.Home(pv) + " has finished deleting volume " + pv.Name, nil
 			}
-			return "run `rookery delete pv " + pv.Name + "`, which keeps the data, and then `rookery volumes restore`", nil
+			return exists + "run `rookery delete pv " + pv.Name + "`, which keeps the data, and then `rookery volumes restore`", nil
 		}
 	}
 	kept, err := p.cfg.Kept(ctx)
@@ -98,10 +114,36 @@ func (p *provisioner) formerData(ctx context.Context, claim *corev1.PersistentVo
 	}
 	for _, k := range slices.Backward(kept.Items) { // newest first
 		if k.Claim == claim.Namespace+"/"+claim.Name && isDeletedVolume(k) && counts(*cmp.Or(k.At, &k.Since)) {
-			return "run `rookery volumes restore " + k.ID + "`", nil
+			return exists + "run `rookery volumes restore " + k.ID + "` before it expires", p.noteFormerData(ctx, claim, k.ID)
 		}
 	}
-	return "", nil
+	if len(kept.Unasked) == 0 {
+		return "", nil
+	}
+	sources, err := p.sources(ctx)
+	if !isCorrection(claim, origin, sources) {
+		return "", err
+	}
+	return "whose data may be on a peer that does not answer: bring back " + strings.Join(slices.Sorted(maps.Keys(kept.Unasked)), ", "), nil
+}
+
+// isCorrection reports whether a Source has created a claim between its updates, and so in place of a deleted claim. A
+// StatefulSet that was scaled up later has new claims.
+func isCorrection(claim *corev1.PersistentVolumeClaim, origin sourced, sources []delivery.Source) bool {
+	i := slices.IndexFunc(sources, func(s delivery.Source) bool { return s.Owner() == origin.owner })
+	return i >= 0 && sources[i].Status.Current != nil && sources[i].Status.Update == nil &&
+		(origin.since.IsZero() || claim.CreationTimestamp.Sub(origin.since) < time.Minute)
+}
+
+// noteFormerData sets [volume.FormerDataAnnotation].
+func (p *provisioner) noteFormerData(ctx context.Context, claim *corev1.PersistentVolumeClaim, id string) error {
+	if claim.Annotations[volume.FormerDataAnnotation] == id {
+		return nil
+	}
+	claim = claim.DeepCopy()
+	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, volume.FormerDataAnnotation, id)
+	_, err := p.client.CoreV1().PersistentVolumeClaims(claim.Namespace).Update(ctx, claim, metav1.UpdateOptions{})
+	return err
 }
 
 func isDeletedVolume(k inventory.Kept) bool {

@@ -47,6 +47,8 @@ func TestAClaimDoesNotStartEmptyBesideItsData(t *testing.T) {
 		"name: data-db-0":          "rookery volumes restore id",
 		"name: data-db-1":          "",
 
+		"name: expired, annotations: {rookery.io/former-data: id}" + ofSource: "no longer kept",
+
 		"name: deleted, annotations: {delivery.rookery.io/replaceable: 'true'}" + ofSource: "",
 		"name: new, annotations: {rookery.io/kept: pvc-1}":                                 "does not restore data",
 	} {
@@ -56,7 +58,7 @@ func TestAClaimDoesNotStartEmptyBesideItsData(t *testing.T) {
 		}
 		events := record.NewFakeRecorder(1)
 		p := &provisioner{
-			env: &env{}, client: fake.NewClientset(set), volumes: corelisters.NewPersistentVolumeLister(volumes),
+			env: &env{}, client: fake.NewClientset(set, claim), volumes: corelisters.NewPersistentVolumeLister(volumes),
 			events: events, told: map[types.UID]string{}, retry: time.NewTimer(tick),
 		}
 		p.cfg.Kept = func(context.Context) (inventory.KeptData, error) { return kept, nil }
@@ -64,6 +66,31 @@ func TestAClaimDoesNotStartEmptyBesideItsData(t *testing.T) {
 		close(events.Events)
 		if event := <-events.Events; err != nil || empty != (want == "") || !strings.Contains(event, want) {
 			t.Errorf("%s: got %t, %q, %v", metadata, empty, event, err)
+		}
+		stored, err := p.client.CoreV1().PersistentVolumeClaims("default").Get(t.Context(), claim.Name, metav1.GetOptions{})
+		if err != nil || strings.Contains(want, "restore id") && !volume.AwaitsFormerData(stored) {
+			t.Errorf("%s: it would start empty when its data expires (%v)", metadata, err)
+		}
+	}
+}
+
+func TestAClaimBetweenUpdatesIsACorrection(t *testing.T) {
+	claim := claimOf("data")
+	claim.CreationTimestamp = metav1.Now()
+	applied := delivery.Status{Current: &delivery.Revision{}}
+	for name, tt := range map[string]struct {
+		status delivery.Status
+		since  time.Time
+		want   bool
+	}{
+		"between updates":         {applied, time.Time{}, true},
+		"in an update":            {delivery.Status{Current: applied.Current, Update: &delivery.Update{}}, time.Time{}, false},
+		"a recreated StatefulSet": {applied, time.Now().Add(-time.Second), true},
+		"a scaled StatefulSet":    {applied, time.Now().Add(-time.Hour), false},
+	} {
+		source := delivery.Source{Namespace: "kube-system", Name: "site", Status: tt.status}
+		if got := isCorrection(claim, sourced{source.Owner(), tt.since}, []delivery.Source{source}); got != tt.want {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }

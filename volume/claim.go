@@ -25,6 +25,9 @@ const (
 	KeepDeletedAnnotation = "rookery.io/keep-deleted"
 	// KeptAnnotation of a claim names the retained data that a restore has created the claim for.
 	KeptAnnotation = "rookery.io/kept"
+	// FormerDataAnnotation is on an unbound claim that a Source has recreated while its data was retained, and has that
+	// data's ID. The claim keeps waiting when the data has expired, or after a restore of the site.
+	FormerDataAnnotation = "rookery.io/former-data"
 )
 
 // ClaimOf is the claim that a PersistentVolume names; nil: there is none.
@@ -180,4 +183,9 @@ func Pinned(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volumes
 		}
 	}
 	return pinned
+}
+
+// AwaitsFormerData reports whether a claim has no volume because of [FormerDataAnnotation].
+func AwaitsFormerData(claim *v1.PersistentVolumeClaim) bool {
+	return claim.Spec.VolumeName == "" && claim.Annotations[FormerDataAnnotation] != ""
 }

@@ -56,6 +56,8 @@ type Contents struct {
 	Files map[string]archive.Contents
 	// Unsaved are the claims with a volume of the cluster's own that was not to be in the backup, as NAMESPACE/NAME.
 	Unsaved []string
+	// Waiting are the claims that wait for retained data, which no backup has, as NAMESPACE/NAME.
+	Waiting []string
 	// OnShares are the claims whose files are on an NFS or SMB share, and so in no backup, as NAMESPACE/NAME.
 	OnShares []string
 	// HostPaths are the files of single machines that workloads use, sorted.

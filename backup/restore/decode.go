@@ -103,7 +103,9 @@ func (c *Contents) addNeeds(key string, value []byte, each func(runtime.Object))
 		each(obj)
 	}
 	if claim, is := obj.(*v1.PersistentVolumeClaim); is {
-		c.claims = append(c.claims, alias.Of(claim))
+		if c.claims = append(c.claims, alias.Of(claim)); volume.AwaitsFormerData(claim) {
+			c.Waiting = append(c.Waiting, claim.Namespace+"/"+claim.Name)
+		}
 		return c.budget.keep(len(value))
 	}
 	return c.addHostPaths(obj)

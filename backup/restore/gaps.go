@@ -26,6 +26,7 @@ func (c *Contents) Gaps() (all []Gap) {
 		}
 	}
 	add(c.Aliases.AllIn("", c.Unsaved), "the files of %s", "`rookery backup save` saves them", false)
+	add(c.Aliases.AllIn("", c.Waiting), "the kept data that %s waits for", "Run `rookery volumes restore`, and save again", false)
 	add(c.Aliases.AllIn("", c.OnShares), "the files of %s, which are on a NAS", "Back them up there", false)
 	add(c.HostPaths, "the files in %s, which stay on their machines", "Back them up there, or make them live folders", false)
 	add(c.sourceDirs, "the directories %s, which Sources follow", "What they have applied is there", true)

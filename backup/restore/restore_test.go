@@ -294,3 +294,14 @@ func TestAClaimWaitsForAnImportOnlyIfItHadNoFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestAClaimThatWaitsForKeptDataIsAGap(t *testing.T) {
+	c, claim := saved(t, true), &v1.PersistentVolumeClaim{Kind: "PersistentVolumeClaim", APIVersion: "v1", Namespace: "blog", Name: "data"}
+	claim.Annotations = map[string]string{volume.FormerDataAnnotation: "id"}
+	var stored bytes.Buffer
+	must(t, protobuf.NewSerializer(scheme.Scheme, scheme.Scheme).Encode(claim, &stored))
+	must(t, c.add(registryPrefix+"persistentvolumeclaims/blog/data", stored.Bytes(), Options{}))
+	if gaps := fmt.Sprint(c.Gaps()); !strings.Contains(gaps, "the kept data that blog/data waits for") {
+		t.Errorf("the gaps are %s", gaps)
+	}
+}

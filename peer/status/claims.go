@@ -53,6 +53,8 @@ func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*
 		do := "check its storageClassName against `rookery get storageclasses`, and its events: "
 		if nas.Drives(claim.Annotations["volume.kubernetes.io/storage-provisioner"]) { // the message has the cure
 			do = "correct that, and it is tried again; `rookery peers` names the leader. Its events: "
+		} else if volume.AwaitsFormerData(claim) {
+			do = "restore its data, or let it start empty. `rookery volumes kept` shows when the data expires. Its events: "
 		}
 		all = append(all, admin.Problem{
 			ID: "claim/" + claim.Namespace + "/" + claim.Name, Patience: settleTime, What: what, Do: do + command("describe pvc", claim),

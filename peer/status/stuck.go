@@ -138,6 +138,9 @@ func (c comparison) trouble(pod *corev1.Pod) (_ obstacle, patience time.Duration
 		return obstacle{why: c.pinnedAway(pod)}, settleTime
 	case pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName):
 		return obstacle{why: "its peer " + pod.Spec.NodeName + " does not answer" + c.noRoomFor(pod)}, settleTime
+	case pod.Spec.NodeName == "" && c.waitingClaim(pod) != nil:
+		claim := c.waitingClaim(pod)
+		return obstacle{reason: warned, why: reasoned("its claim "+claim.Name+" waits for its former data", c.warning(claim))}, settleTime
 	case !ready && obstacleOf(pod).why != "":
 		return obstacleOf(pod), settleTime
 	case restarting(pod, c.Now) != "":
@@ -153,6 +156,14 @@ func (c comparison) trouble(pod *corev1.Pod) (_ obstacle, patience time.Duration
 		return obstacle{reason: warned, why: why}, patience
 	}
 	return unreadiness(pod), patience
+}
+
+// waitingClaim returns a claim of the pod that [volume.AwaitsFormerData], or nil.
+func (c comparison) waitingClaim(pod *corev1.Pod) *corev1.PersistentVolumeClaim {
+	return find(c.Claims, func(claim *corev1.PersistentVolumeClaim) bool {
+		return volume.AwaitsFormerData(claim) && claim.Namespace == pod.Namespace &&
+			slices.Contains(claimref.All(pod, pod.Namespace), claim.Name)
+	})
 }
 
 // warmingUp tells whether the containers of a pod run for the first time, and it has not been Ready yet.

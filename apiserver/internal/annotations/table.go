@@ -204,6 +204,7 @@ func managedKeys() []key {
 		annotation("rookery.io/edited-by", "Secret"),
 		label("compose.rookery.io/one-off", "Pod"),
 		annotation("rookery.io/kept", claim),
+		annotation("rookery.io/former-data", claim),
 		annotation("rookery.io/restored-at", claim),
 		annotation("rookery.io/restored-archive", volume),
 		annotation("rookery.io/restored-from"),

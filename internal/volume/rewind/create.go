@@ -121,6 +121,7 @@ func (r Restorer) createClaim(ctx context.Context, item Item, found volume.Found
 		return core.PersistentVolumeClaims(namespace).Create(ctx, claim, metav1.CreateOptions{})
 	case err == nil && waitsFor(there, item.From):
 		there.Spec.VolumeName = claim.Spec.VolumeName
+		delete(there.Annotations, volume.FormerDataAnnotation)
 		return core.PersistentVolumeClaims(namespace).Update(ctx, there, metav1.UpdateOptions{})
 	case err == nil && (!createdFor(there, item.From) || there.Spec.VolumeName == "" || there.Spec.StorageClassName == nil):
 		return nil, errors.New("a claim of that name was created meanwhile, and is left as it is: run the command again")
