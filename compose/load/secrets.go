@@ -19,9 +19,14 @@ var (
 	switchValue = regexp.MustCompile(`(?i)^(|[01]|true|false|yes|no|on|off|none)$`)
 )
 
+// LooksSecret reports whether a variable's name or value suggests a password, a token or a key.
+func LooksSecret(name, value string) bool {
+	return !switchValue.MatchString(value) &&
+		(secretName.MatchString(name) && !aboutSecret.MatchString(name) || secretValue.MatchString(value))
+}
+
 func (o Options) isSecret(name, value string) bool {
-	return !switchValue.MatchString(value) && (secretName.MatchString(name) && !aboutSecret.MatchString(name) ||
-		secretValue.MatchString(value) || o.Secret != nil && o.Secret(value))
+	return LooksSecret(name, value) || o.Secret != nil && !switchValue.MatchString(value) && o.Secret(value)
 }
 
 // noteSecrets notes the secret variables in each key of the service, volume, network or config at path.

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/compose/load"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/fetch"
 )
@@ -206,6 +207,10 @@ func (o *specOptions) variables(spec *delivery.Spec) error {
 		name, value, ok := strings.Cut(assignment, "=")
 		if !ok || name == "" {
 			return fmt.Errorf("--var %q: write NAME=VALUE", assignment)
+		}
+		if load.LooksSecret(name, value) && spec.Variables[name] != value {
+			return fmt.Errorf("--var %s looks like a secret, and the role view could read it in the Source: put it into a "+
+				"Secret, or a ConfigMap if it is public, and name that with --variables-from", name)
 		}
 		if spec.Variables == nil {
 			spec.Variables = map[string]string{}

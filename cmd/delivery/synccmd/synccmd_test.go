@@ -72,6 +72,7 @@ func TestAdd(t *testing.T) {
 		"shop/s /srv/site -n other":                                          "leave out one of the two",
 		"s https://h/r.git --branch a --tag b":                               "at most one",
 		"s https://me:secret@h/r.git":                                        "has a password",
+		"s https://h/r.git --var DB_PASSWORD=hunter2":                        "--variables-from",
 		"s https://h/r.git --var city":                                       "NAME=VALUE",
 		"s https://h/r.git --prune yes":                                      "safe all never",
 		"s https://h/r.git --window Sunday":                                  "no times",
