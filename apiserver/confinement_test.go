@@ -85,17 +85,39 @@ func TestUsersAreConfinedUntilTheNamespaceIsOpened(t *testing.T) {
 		template := plain.DeepCopy()
 		change(template)
 		for name, want := range map[string]bool{"bob": true, robot: true, "eve": what != "a share", operator: false} {
-			if pod, workload := create(as(name), template); confined(pod) != want || confined(workload) != want || !want && pod != nil {
+			pod, workload := create(as(name), template)
+			shared := strings.Contains(fmt.Sprint(pod), "separate namespaces") // see below
+			if confined(pod) != want || confined(workload) != want || !want && pod != nil && !shared {
 				t.Errorf("%s with %s: %v; %v", name, what, pod, workload)
 			}
 		}
 	}
 
-	// An administrator's own workloads run beside the user's.
+	// An administrator's privileged workload does not get beside a user, in either order.
 	agent := plain.DeepCopy()
 	agent.Spec.HostPID = true
+	must(p.admin.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{Name: "agents"}, metav1.CreateOptions{}))
+	must(p.admin.AppsV1().Deployments("agents").Create(ctx, deployment(agent), metav1.CreateOptions{}))
+	_, binding := p.admin.RbacV1().RoleBindings("agents").Create(ctx, &rbacv1.RoleBinding{
+		Name: "edit", RoleRef: edit, Subjects: []rbacv1.Subject{{Kind: "User", Name: "bob"}},
+	}, metav1.CreateOptions{})
+	_, workload := create(p.admin, agent)
+	for _, err := range []error{binding, workload} {
+		if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "separate namespaces") {
+			t.Errorf("sharing a namespace: %v", err)
+		}
+	}
+
+	// Where both have met before, the workload stays the administrator's.
+	open := map[string]string{podoptions.EnforceLabel: "privileged"}
+	must(p.admin.CoreV1().Namespaces().Update(ctx, &corev1.Namespace{Name: "default", Labels: open}, metav1.UpdateOptions{}))
 	must(p.admin.AppsV1().Deployments("default").Create(ctx, deployment(agent), metav1.CreateOptions{}))
 	must(p.admin.CoreV1().Pods("default").Create(ctx, &corev1.Pod{Name: "agent", Spec: agent.Spec}, metav1.CreateOptions{}))
+	poll.Until(t, patience, "the label is seen", func() bool { _, err := create(as("bob"), agent); return !confined(err) })
+	must(p.admin.CoreV1().Namespaces().Update(ctx, &corev1.Namespace{Name: "default"}, metav1.UpdateOptions{}))
+	poll.Until(t, patience, "the label is gone", func() bool { _, err := create(as("bob"), agent); return confined(err) })
+	agent.Spec.Containers[0].Image = "b"
+	must(p.admin.AppsV1().Deployments("default").Update(ctx, deployment(agent), metav1.UpdateOptions{}))
 	bob := as("bob")
 	patch := func(text string) error {
 		_, err := bob.AppsV1().Deployments("default").Patch(ctx, "agent", types.StrategicMergePatchType, []byte(text), metav1.PatchOptions{})
@@ -103,7 +125,6 @@ func TestUsersAreConfinedUntilTheNamespaceIsOpened(t *testing.T) {
 	}
 	must(nil, patch(`{"spec": {"replicas": 2, "template": {"metadata": {"annotations": {"restarted": "now"}}}}}`))
 	const newImage = `{"spec": {"template": {"spec": {"containers": [{"name": "a", "image": "mine"}]}}}}`
-	open := map[string]string{podoptions.EnforceLabel: "privileged"}
 	_, founded := as("eve").CoreV1().Namespaces().Create(ctx, &corev1.Namespace{Name: "mine", Labels: open}, metav1.CreateOptions{})
 	for what, err := range map[string]error{
 		"another image": patch(newImage), "an open namespace": founded,

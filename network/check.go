@@ -84,7 +84,7 @@ func checkNFT(ctx context.Context, family knftables.Family) Feature {
 				PodCIDR: netip.MustParsePrefix("fd42::/64"), ClusterCIDR: netip.MustParsePrefix("fd42::/56"), ServiceCIDR: netip.MustParsePrefix("fd43::/112"),
 			}
 		}
-		err = table.Set(ctx, podsSection, podRules(ranges, nil, nil, nil))
+		err = table.Set(ctx, podsSection, podRules(ranges, nil, nil, nil, false))
 	}
 	if err != nil {
 		fib := "nft_fib_ipv4"

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rundigitalplatform/rookery/published"
 )
 
@@ -228,6 +230,23 @@ func TestClientsAreMasqueradedWhereTheTunnelIsBroken(t *testing.T) {
 			l.peers()
 			says("")
 			v.isSeenBy(t, a, v.at)
+		}
+	}
+}
+
+func TestAPrivateHostPortIsClosedAtPublicAddresses(t *testing.T) {
+	l := newLabOf(t, 1, "direct", "46")
+	h := l.hosts[0]
+	h.up()
+	a, v := h.pod("a"), h.visitor()
+	for _, private := range []bool{false, true} {
+		attach := request{Verb: "attach", UID: a.uid, PID: a.pid, Ports: []corev1.ContainerPort{port("", "TCP", 8081)}, Private: private}
+		if _, err := h.try(attach); err != nil {
+			t.Fatal(err)
+		}
+		for _, ip := range a.addrs {
+			eventually(t, patience, func() string { return want(v.dial("tcp", on(h.at(ip), 8081), 1), "a") })
+			only(t, v.dial("tcp", wan(ip, 8081), 1), map[bool]string{false: "a " + v.at(ip), true: refused}[private])
 		}
 	}
 }

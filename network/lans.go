@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/network/announce"
+	"github.com/rundigitalplatform/rookery/network/hostports"
 	"github.com/rundigitalplatform/rookery/network/internal/lanlink"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -66,10 +67,15 @@ func (n *Network) LANDevices() (podoptions.LANDevices, error) {
 }
 
 // AttachLANs is [Network.Attach] for a pod that also has interfaces on LANs. They go with [Network.Unplug] and
-// [Network.Detach], or with the sandbox. An address that is in use is a [*podoptions.LANFault].
+// [Network.Detach], or with the sandbox. An address that is in use is a [*podoptions.LANFault]. With private, host
+// ports that name no address do not answer at the machine's public addresses.
 func (n *Network) AttachLANs(
-	ctx context.Context, uid string, pid int, ports []corev1.ContainerPort, lans []podoptions.LAN,
+	ctx context.Context, uid string, pid int, declared []corev1.ContainerPort, private bool, lans []podoptions.LAN,
 ) ([]netip.Addr, error) {
+	ports := hostports.Of(declared)
+	for i := range ports {
+		ports[i].Private = private
+	}
 	if err := n.wait(ctx); err != nil {
 		return nil, err
 	}

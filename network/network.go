@@ -55,6 +55,8 @@ type Config struct {
 	Dir      string     // where ipam.json and hostports.json are kept
 	// ManualFirewall: other programs' forward chains get no accept rules for pods, and lose those that they got.
 	ManualFirewall bool
+	// Exposed is as for [nft.MatchPrivate].
+	Exposed bool
 	// DNSPort is where the cluster's DNS server listens at [Family.DNS]: port 53 of these addresses leads there.
 	// 0: it listens on port 53.
 	DNSPort uint16

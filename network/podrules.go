@@ -41,7 +41,7 @@ func (n *Network) syncPods(ctx context.Context) error {
 		for uid, all := range pods {
 			addrs[uid] = all[i]
 		}
-		rules := podRules(f, addrs, ports, n.segments())
+		rules := podRules(f, addrs, ports, n.segments(), n.cfg.Exposed)
 		dnsRules(rules, f.DNS, n.cfg.DNSPort)
 		resolverRules(rules, f)
 		mirrorRules(rules, f)
@@ -62,7 +62,7 @@ func (n *Network) syncPods(ctx context.Context) error {
 
 // podRules are the rules of one family that do not depend on Services. segments are the devices
 // beside those of overlays by which other peers' pods are heard.
-func podRules(f Family, pods map[string]netip.Addr, ports map[string][]hostports.Port, segments []string) nft.State {
+func podRules(f Family, pods map[string]netip.Addr, ports map[string][]hostports.Port, segments []string, exposed bool) nft.State {
 	s := nft.NewState()
 	sources, hairpins := map[string]string{}, map[string]string{}
 	for uid, addr := range pods {
@@ -117,7 +117,7 @@ func podRules(f Family, pods map[string]netip.Addr, ports map[string][]hostports
 		),
 	}
 	countingRules(s, f)
-	hostports.Rules(s, ip, ports, pods, f.ServiceCIDR)
+	hostports.Rules(s, ip, ports, pods, f.ServiceCIDR, exposed)
 	return s
 }
 

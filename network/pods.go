@@ -20,16 +20,15 @@ import (
 // has, and one whose sandbox is new gets the same address again. Calls for different
 // pods run in parallel. It waits for Ready.
 func (n *Network) Attach(ctx context.Context, uid string, pid int, ports []corev1.ContainerPort) ([]netip.Addr, error) {
-	return n.AttachLANs(ctx, uid, pid, ports, nil)
+	return n.AttachLANs(ctx, uid, pid, ports, false, nil)
 }
 
 // attach completes the description of a pod's veth, and connects it. Called with the lock of its UID.
-func (n *Network) attach(ctx context.Context, uid string, pid int, ports []corev1.ContainerPort, c *veth) error {
+func (n *Network) attach(ctx context.Context, uid string, pid int, published []hostports.Port, c *veth) error {
 	addrs, err := n.pool.Allocate(uid)
 	if err != nil {
 		return fmt.Errorf("attach pod %s: %w", uid, err)
 	}
-	published := hostports.Of(ports)
 	if _, err := n.ports.Publish(uid, published); err != nil {
 		return fmt.Errorf("attach pod %s: %w", uid, err)
 	}

@@ -79,6 +79,7 @@ type request struct {
 	UIDs     []string
 	PID      int
 	Ports    []corev1.ContainerPort
+	Private  bool
 	Peers    []network.Peer
 	Backend  string
 	Look     bool // at the paths
@@ -156,7 +157,7 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 	case "start":
 		return "", h.start(ctx, r)
 	case "attach":
-		addrs, err := h.net.AttachLANs(ctx, r.UID, r.PID, r.Ports, r.LANs)
+		addrs, err := h.net.AttachLANs(ctx, r.UID, r.PID, r.Ports, r.Private, r.LANs)
 		if err != nil {
 			return "", err
 		}

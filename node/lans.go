@@ -11,11 +11,13 @@ import (
 
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // LANs is a [Network] that can give pods interfaces on the machine's LANs. Package network has the contracts.
 type LANs interface {
-	AttachLANs(ctx context.Context, uid string, pid int, ports []v1.ContainerPort, lans []podoptions.LAN) ([]netip.Addr, error)
+	AttachLANs(ctx context.Context, uid string, pid int, ports []v1.ContainerPort, private bool,
+		lans []podoptions.LAN) ([]netip.Addr, error)
 	LANDevices() (podoptions.LANDevices, error)
 	Unplug(uid string) error
 }
@@ -23,7 +25,8 @@ type LANs interface {
 // attach wires a pod with an address of its own. The scheduler sends none with LANs to a peer that cannot have them.
 func (c Config) attach(ctx context.Context, pod *v1.Pod, pid int) ([]netip.Addr, error) {
 	if network, can := c.Network.(LANs); can {
-		return network.AttachLANs(ctx, string(pod.UID), pid, spec.Ports(pod), podoptions.LANs(pod.Annotations))
+		private := !published.IsPublicOn(pod, c.Name)
+		return network.AttachLANs(ctx, string(pod.UID), pid, spec.Ports(pod), private, podoptions.LANs(pod.Annotations))
 	}
 	return c.Network.Attach(ctx, string(pod.UID), pid, spec.Ports(pod))
 }

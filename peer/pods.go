@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/backup/backups"
 	"github.com/rundigitalplatform/rookery/internal/compose/folders"
 	"github.com/rundigitalplatform/rookery/internal/copies/mounts"
+	"github.com/rundigitalplatform/rookery/internal/leaf/private"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/internal/volume/journal/gate"
@@ -87,7 +88,7 @@ func (p *Peer) composeNetwork(self cluster.Peer) (err error) {
 		Reserved: map[string]uint16{
 			"the API and the other peers": ports.API, "gossip": ports.Gossip, "the pod network": ports.WireGuard,
 		},
-		LANs: lanConfig(p),
+		LANs: lanConfig(p), Exposed: private.IsPublic(p.cfg.Advertised),
 		// The policies are made after the network that asks for them.
 		Admission: admitFunc(func(ctx context.Context) error {
 			p.hosts.Admit(ctx)

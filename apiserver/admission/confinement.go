@@ -42,7 +42,7 @@ func (p confineUsers) Validate(ctx context.Context, a admission.Attributes, _ ad
 		return admission.NewForbidden(a, errors.New("only an administrator may give a namespace the Pod Security level privileged"))
 	}
 	if !writesPod(a) && !entersPod(a) || p.isTrusted(ctx, a) {
-		return nil
+		return p.refuseSharing(ctx, a)
 	}
 	namespace, err := p.namespace(ctx, a.GetNamespace())
 	if err != nil {

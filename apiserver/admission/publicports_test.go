@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/warning"
 	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/kubernetes/pkg/apis/apps"
 	"k8s.io/kubernetes/pkg/apis/core"
 
 	"github.com/rundigitalplatform/rookery/published"
@@ -63,6 +65,33 @@ func TestPublicAddressesAreClosedByDefault(t *testing.T) {
 		}
 		if got != c.want || strings.Contains(strings.Join(said, ""), "public addresses of server.") != c.warned {
 			t.Errorf("%s: got %q and the warnings %q, want %q", name, got, said, c.want)
+		}
+	}
+}
+
+func TestHostPortsAreClosedByDefault(t *testing.T) {
+	spec := func(address string) core.PodSpec {
+		return core.PodSpec{Containers: []core.Container{{Ports: []core.ContainerPort{{HostIP: address, HostPort: 80}}}}}
+	}
+	set := func() *apps.DaemonSet {
+		return &apps.DaemonSet{Spec: apps.DaemonSetSpec{Template: core.PodTemplateSpec{Spec: spec("")}}}
+	}
+	owned := metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{{Controller: new(true)}}}
+	for name, c := range map[string]struct {
+		object, old runtime.Object
+		closed      bool
+	}{
+		"a pod":                    {&core.Pod{Spec: spec("0.0.0.0")}, nil, true},
+		"a pod with one address":   {&core.Pod{Spec: spec("203.0.113.1")}, nil, false},
+		"a new workload":           {set(), nil, true},
+		"an older workload":        {set(), set(), false},
+		"an older workload's pods": {&core.Pod{ObjectMeta: owned, Spec: spec("")}, nil, false},
+	} {
+		a := admission.NewAttributesRecord(c.object, c.old, schema.GroupVersionKind{}, "shop", "x",
+			schema.GroupVersionResource{}, "", admission.Create, nil, false, nil)
+		err := newHolders(Config{Client: fake.NewClientset()}).Admit(t.Context(), a, nil)
+		if template, _ := podTemplateIn(c.object); err != nil || published.IsPublicOn(template, "h1") == c.closed {
+			t.Errorf("%s: it has the annotations %v: %v", name, template.Annotations, err)
 		}
 	}
 }

@@ -31,6 +31,8 @@ type Port struct {
 	Proto     string     `json:"proto"` // lower case, as nft has it
 	Host      uint16     `json:"host"`
 	Container uint16     `json:"container"`
+	// Private means that a port of all addresses does not answer at the public ones.
+	Private bool `json:"private,omitempty"`
 }
 
 func (p Port) String() string {

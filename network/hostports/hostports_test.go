@@ -137,12 +137,12 @@ hostports udp . 53 : goto hostport-udp/53`},
 			addrs := map[string]netip.Addr{"a": netip.MustParseAddr(tt.a), "b": netip.MustParseAddr(tt.b)}
 			services := netip.MustParsePrefix(tt.services)
 			s := nft.NewState()
-			Rules(s, family, pods, addrs, services)
+			Rules(s, family, pods, addrs, services, false)
 			if got := text(s); got != strings.TrimSpace(tt.want) {
 				t.Errorf("have\n%s\nwant%s", got, tt.want)
 			}
 			s = nft.NewState()
-			Rules(s, family, nil, addrs, services)
+			Rules(s, family, nil, addrs, services, false)
 			if len(s.Chains)+len(s.Sets) != 0 {
 				t.Errorf("rules without ports: %v", s)
 			}

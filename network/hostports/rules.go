@@ -20,7 +20,10 @@ import (
 //
 // The look-up comes after that for Services, so that
 // a port that is both leads to the Service, as with kube-proxy.
-func Rules(s nft.State, family knftables.Family, pods map[string][]Port, addrs map[string]netip.Addr, services netip.Prefix) {
+//
+// exposed is as for [nft.MatchPrivate].
+func Rules(s nft.State, family knftables.Family, pods map[string][]Port, addrs map[string]netip.Addr, services netip.Prefix,
+	exposed bool) {
 	all, one := map[string]string{}, map[string]string{}
 	for _, uid := range slices.Sorted(maps.Keys(pods)) {
 		addr, ok := addrs[uid]
@@ -38,7 +41,11 @@ func Rules(s nft.State, family knftables.Family, pods map[string][]Port, addrs m
 				chain += "/" + nft.Name(p.IP)
 				one[p.IP.String()+" . "+key] = "goto " + chain
 			}
-			s.Chains[chain] = nft.Chain{Rules: []string{fmt.Sprintf("meta l4proto %s dnat to %s", p.Proto, netip.AddrPortFrom(addr, p.Container))}}
+			rule := fmt.Sprintf("meta l4proto %s dnat to %s", p.Proto, netip.AddrPortFrom(addr, p.Container))
+			if p.Private && p.everywhere() {
+				rule = nft.MatchPrivate(family, exposed) + " " + rule
+			}
+			s.Chains[chain] = nft.Chain{Rules: []string{rule}}
 		}
 	}
 	if len(all)+len(one) == 0 {

@@ -60,7 +60,7 @@ func base(self Self) nft.State {
 	nodePorts := fmt.Sprintf("fib daddr type local %s daddr != %s meta l4proto . th dport vmap @%s", ip, loopback, serviceNodePorts)
 	s.Chains["services"] = nft.Chain{Rules: []string{
 		fmt.Sprintf("%s daddr . meta l4proto . th dport vmap @%s", ip, serviceIPs),
-		fmt.Sprintf("meta l4proto . th dport @%s %s %s", privateNodePorts, self.matchPrivate(), nodePorts),
+		fmt.Sprintf("meta l4proto . th dport @%s %s %s", privateNodePorts, nft.MatchPrivate(ip, self.Exposed), nodePorts),
 		fmt.Sprintf("meta l4proto . th dport != @%s %s", privateNodePorts, nodePorts),
 		allPortsBase(s, self),
 	}}

@@ -34,8 +34,7 @@ type Self struct {
 	ServiceCIDR netip.Prefix
 	DNS         netip.Addr // in ServiceCIDR, answered by the peer itself and never balanced
 	Zone        string     // of the peer's Node (topology.kubernetes.io/zone); "" for none
-	// Exposed means that the peer advertises a public address. A cloud may translate that to a private address of the
-	// machine, so only the client's address shows that a packet is from the Internet.
+	// Exposed is as for [nft.MatchPrivate].
 	Exposed bool
 }
 

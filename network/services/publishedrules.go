@@ -113,7 +113,7 @@ func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, p
 	find := r.match(port) + " goto " + p.name
 	r.services = append(r.services, find)
 	if port.Everywhere() && !published.IsPublicOn(svc, r.self.Node) {
-		find = r.self.matchPrivate() + " " + find
+		find = nft.MatchPrivate(r.self.family(), r.self.Exposed) + " " + find
 	}
 	r.lookUp = append(r.lookUp, find)
 	r.routes = append(r.routes, route{port: port, to: flowTargets(all, to)})
@@ -123,7 +123,7 @@ func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, p
 	}
 	ip, balanced := p.ip(), "cluster-"+p.name
 	p.balance(balanced, to)
-	rules := []string{fmt.Sprintf("%s saddr %s %s saddr set %s goto %s", ip, r.self.loopback(), ip, r.own, balanced)}
+	rules := []string{fmt.Sprintf("%s saddr %s %s saddr set %s goto %s", ip, nft.Loopback(r.self.family()), ip, r.own, balanced)}
 	if slices.ContainsFunc(to, func(e endpoint) bool { return !e.local }) {
 		rules = append(rules, fmt.Sprintf("%s saddr != %s fib saddr type != local meta mark set %#x",
 			ip, r.self.ClusterCIDR.Masked(), clienttunnel.EntryMark))
@@ -177,7 +177,7 @@ func (r *publishedRules) hooks() {
 	}
 	r.table.chains["published"] = nft.Chain{Rules: r.lookUp}
 	r.hook("published-prerouting", knftables.NATType, knftables.PreroutingHook, -98,
-		"fib daddr type local %s daddr != { %s , %s } jump published", ip, never, r.self.loopback())
+		"fib daddr type local %s daddr != { %s , %s } jump published", ip, never, nft.Loopback(r.self.family()))
 	r.hook("published-output", knftables.NATType, knftables.OutputHook, -98,
 		"fib daddr type local %s daddr != { %s } jump published", ip, never)
 }
@@ -187,7 +187,7 @@ func (r *publishedRules) hooks() {
 // both directions; the first one gets it in the port's chain. IPv4's route_localnet would have to be set on the
 // devices towards other peers, and IPv6 has no such setting.
 func (r *publishedRules) loopbackHooks() {
-	args := []any{r.self.family(), r.self.loopback(), r.own}
+	args := []any{r.self.family(), nft.Loopback(r.self.family()), r.own}
 	r.hook("published-loopback-output", knftables.FilterType, knftables.OutputHook, -101,
 		"%[1]s saddr %[2]s ct status dnat ct direction original ct reply %[1]s daddr %[3]s %[1]s saddr set %[3]s", args...)
 	r.hook("published-loopback-source", knftables.NATType, knftables.PostroutingHook, nft.BeforeSNAT-1,

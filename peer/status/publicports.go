@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/private"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -53,6 +55,33 @@ func PublicPorts(self string, addresses []netip.Addr, services []*corev1.Service
 				"x-rookery: {public: [%[2]s]})", annotate, self))
 		problem.Object = objectOf("Service", s)
 		all = append(all, problem)
+	}
+	return all
+}
+
+// HasUnchosenHostPorts reports whether a pod has host ports at all addresses, and predates [published.PublicAnnotation].
+func HasUnchosenHostPorts(pod *corev1.Pod) bool {
+	everywhere := func(p corev1.ContainerPort) bool {
+		return p.HostPort != 0 && slices.Contains([]string{"", "0.0.0.0", "::"}, p.HostIP)
+	}
+	return !pod.Spec.HostNetwork && !podutil.IsPodTerminal(pod) && !metav1.HasAnnotation(pod.ObjectMeta, published.PublicAnnotation) &&
+		slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return slices.ContainsFunc(c.Ports, everywhere) })
+}
+
+// PublicHostPorts is [PublicPorts] for the peer's pods that [HasUnchosenHostPorts].
+func PublicHostPorts(self string, addresses []netip.Addr, pods []*corev1.Pod) (all []admin.Problem) {
+	for _, pod := range pods {
+		i := slices.IndexFunc(addresses, func(a netip.Addr) bool {
+			return private.IsPublic(a) && slices.ContainsFunc(pod.Status.PodIPs, func(ip corev1.PodIP) bool {
+				return strings.Contains(ip.IP, ":") != a.Is4()
+			})
+		})
+		if i >= 0 {
+			all = append(all, admin.OnPeer(self, "public/"+pod.Namespace+"/"+pod.Name, admin.Warning,
+				fmt.Sprintf("the host ports of pod %s/%s are open to the Internet at %s, whatever the machine's firewall says",
+					pod.Namespace, pod.Name, addresses[i]),
+				fmt.Sprintf(`give its template the annotation %s: "" to close them, or %q to keep them open`, published.PublicAnnotation, self)))
+		}
 	}
 	return all
 }

@@ -52,3 +52,16 @@ func TestAnEmptyListOfSourcesIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestHostPortsThatAreStillPublic(t *testing.T) {
+	const pod = `{metadata: {annotations: {%s}}, spec: {containers: [{ports: [{hostPort: 80}]}]}, status: {podIPs: [{ip: 10.42.0.5}]}}`
+	if HasUnchosenHostPorts(parse[corev1.Pod](pod, `rookery.io/publish-public: ""`)) || !HasUnchosenHostPorts(parse[corev1.Pod](pod, "")) {
+		t.Error("exactly a pod without the annotation has not chosen")
+	}
+	for address, want := range map[string]int{"203.0.113.1": 1, "192.168.1.5": 0, "2001:db8::1": 0} {
+		all := PublicHostPorts("server", []netip.Addr{netip.MustParseAddr(address)}, []*corev1.Pod{parse[corev1.Pod](pod, "")})
+		if len(all) != want {
+			t.Errorf("at %s: got %+v", address, all)
+		}
+	}
+}

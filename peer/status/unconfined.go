@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -40,7 +39,7 @@ func (c comparison) unconfined() (all []admin.Problem) {
 func (c comparison) rootsIn(ns *corev1.Namespace) (people, reasons []string) {
 	shared := sync.OnceValue(func() []string { return c.waysOutOf(ns) })
 	for _, b := range c.RBAC.RoleBindings {
-		if b.Namespace != ns.Name || !slices.ContainsFunc(b.Subjects, isPerson) {
+		if b.Namespace != ns.Name || !slices.ContainsFunc(b.Subjects, confinement.IsPerson) {
 			continue
 		}
 		rules := c.RBAC.Rules(ns.Name, b.RoleRef)
@@ -49,7 +48,7 @@ func (c comparison) rootsIn(ns *corev1.Namespace) (people, reasons []string) {
 		}
 		why := append(c.RBAC.Escapes(ns.Name, rules), shared()...)
 		for _, s := range b.Subjects {
-			if len(why) > 0 && isPerson(s) {
+			if len(why) > 0 && confinement.IsPerson(s) {
 				people, reasons = append(people, fmt.Sprintf("%s %q", strings.ToLower(s.Kind), s.Name)), append(reasons, why...)
 			}
 		}
@@ -83,8 +82,4 @@ func (c comparison) waysOutOf(ns *corev1.Namespace) []string {
 		needs.Machine[i] += ", and they can change the files that it reads"
 	}
 	return needs.Machine
-}
-
-func isPerson(s rbacv1.Subject) bool {
-	return s.Kind != rbacv1.ServiceAccountKind && !strings.HasPrefix(s.Name, "system:")
 }

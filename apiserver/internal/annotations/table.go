@@ -99,7 +99,7 @@ func userKeys() []key {
 		annotation(podoptions.NamesAnnotation, "Service"),
 		annotation(podoptions.PeersOnlyAnnotation, "NetworkPolicy").oneOf("true", "false"),
 		annotation("rookery.io/publish-address", "Service"),
-		annotation("rookery.io/publish-public", "Service"),
+		annotation("rookery.io/publish-public", "Service", "Pod"),
 		annotation("rookery.io/publish-ranges", "Service"),
 		annotation("rookery.io/allow-ports", "Namespace"),
 		annotation("compose.rookery.io/host-gateway", "Namespace"),

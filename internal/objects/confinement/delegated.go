@@ -63,3 +63,24 @@ func AskDelegated(ctx context.Context, client kubernetes.Interface, name string)
 	r := RBAC{Roles: pointers.To(roles.Items), ClusterRoles: pointers.To(clusterRoles.Items), RoleBindings: pointers.To(bindings.Items)}
 	return r.Delegated(namespace), nil
 }
+
+// SharingCause marks admission's refusal to have users and a privileged workload in a namespace without a level.
+const SharingCause metav1.CauseType = "SharedWithPrivilegedWorkload"
+
+// UsersOf returns the users and groups whom a RoleBinding lets run pods in a namespace, sorted.
+func (r RBAC) UsersOf(namespace string) (all []string) {
+	for _, b := range r.RoleBindings {
+		for _, s := range b.Subjects {
+			if b.Namespace == namespace && IsPerson(s) && r.Rules(namespace, b.RoleRef).RunPods() {
+				all = append(all, fmt.Sprintf("%s %q", strings.ToLower(s.Kind), s.Name))
+			}
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// IsPerson reports whether a subject is a user or a group of users, and not a part of the system.
+func IsPerson(s rbacv1.Subject) bool {
+	return s.Kind != rbacv1.ServiceAccountKind && !strings.HasPrefix(s.Name, "system:")
+}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -26,7 +27,8 @@ type plan struct {
 
 // planGrant changes nothing. It refuses a role in one namespace that would make the user root, unless that is asked for.
 func (a asked) planGrant(name string, role accountwire.Role) (p plan, _ error) {
-	if err := a.roles.grant(a.Context(), name, role, metav1.DryRunAll); err != nil {
+	err := a.roles.grant(a.Context(), name, role, metav1.DryRunAll)
+	if err != nil && !apierrors.HasStatusCause(err, confinement.SharingCause) { // the obstacles below name that workload
 		return p, err
 	}
 	granted, err := a.roles.clusterRole(a.Context(), role.Name)

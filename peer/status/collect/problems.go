@@ -48,7 +48,7 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 	}
 	f.Others = c.cfg.Roster.Others(unreached)
 	if len(f.Status.Peers) > 1 { // a site's only peer is public by default
-		f.Found = append(f.Found, c.publicPorts()...)
+		f.Found = append(f.Found, c.publicPorts(pods)...)
 	}
 
 	r := monitor.Report{Running: time.Since(c.cfg.Daemon.Started), Lacks: map[string]string{}}
@@ -97,17 +97,23 @@ func (c *Collector) addressFacts() status.Address {
 	return a
 }
 
-// publicPorts are the published ports that are open at this peer's public address although nobody asked for it.
-func (c *Collector) publicPorts() []admin.Problem {
+// publicPorts are the ports that are open at this peer's public address although nobody asked for it.
+func (c *Collector) publicPorts(pods []*corev1.Pod) []admin.Problem {
+	self := c.cfg.Daemon.Name
 	services, _ := c.cfg.Informers.Core().V1().Services().Lister().List(labels.Everything()) // a cache has no errors
-	if services = slices.DeleteFunc(services, status.ChoosesItsAddresses); len(services) == 0 {
+	services = slices.DeleteFunc(services, status.ChoosesItsAddresses)
+	pods = slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool {
+		return pod.Spec.NodeName != self || !status.HasUnchosenHostPorts(pod)
+	})
+	if len(services)+len(pods) == 0 {
 		return nil
 	}
 	addresses, err := cluster.Addresses(c.cfg.Daemon.Settings.Networks())
 	if err != nil {
 		c.cfg.Log.Warn("this machine's public addresses are not known", "err", err)
 	}
-	return status.PublicPorts(c.cfg.Daemon.Name, append(addresses, c.cfg.Daemon.Advertised), services)
+	addresses = append(addresses, c.cfg.Daemon.Advertised)
+	return append(status.PublicPorts(self, addresses, services), status.PublicHostPorts(self, addresses, pods)...)
 }
 
 // Shared is what any peer can see.
