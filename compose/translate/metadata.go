@@ -45,18 +45,19 @@ type annotator struct {
 func (t *translation) annotate(a annotator, s *service, key string, labels map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
 		before, taken := a.annotations[name]
+		value := t.shownLabel(s, key, name, labels[name])
 		switch {
 		case name == podoptions.Annotation || strings.HasPrefix(name, "compose.rookery.io/"):
 			t.refuse(s.key(key), "%q is written by the translation itself: remove it", name)
 		case name == rollout.UpdateAnnotation:
 			t.refuse(s.key(key), "%s needs a strategy that goes with it: write x-rookery: {update: …} instead", name)
-		case len(validation.IsQualifiedName(strings.ToLower(name))) == 0 && (!taken || before == labels[name]):
-			a.annotations[name] = labels[name]
+		case len(validation.IsQualifiedName(strings.ToLower(name))) == 0 && (!taken || before == value):
+			a.annotations[name] = value
 		default:
 			if a.rest[s.Name] == nil {
 				a.rest[s.Name] = map[string]string{}
 			}
-			a.rest[s.Name][name] = labels[name]
+			a.rest[s.Name][name] = value
 		}
 	}
 }

@@ -108,13 +108,18 @@ func (t *translation) hideWords(s *service, key string, words []string) []string
 
 // refer hides a text, and returns the reference that stands for it in a health check or a hook.
 func (t *translation) refer(s *service, key, text string) string {
+	t.requireHiding(s, key)
+	return "$(" + s.hide(text) + ")"
+}
+
+// requireHiding refuses a key with a secret while a peer could not resolve the reference that replaces it.
+func (t *translation) requireHiding(s *service, key string) {
 	for _, peer := range t.site.Peers {
 		if node := t.site.Nodes[peer]; node != nil && !slices.Contains(node.Status.DeclaredFeatures, podoptions.SecretsFeature) {
 			t.refuse(s.key(key), "it has a secret, which the version of %s cannot hide from viewers: upgrade all peers first", peer)
-			break
+			return
 		}
 	}
-	return "$(" + s.hide(text) + ")"
 }
 
 // reportSecrets names the secret variables whose values the finished plan has outside of its Secrets.

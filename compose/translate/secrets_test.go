@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
 
@@ -76,9 +77,33 @@ func TestChecksAndHooksReferToTheirSecrets(t *testing.T) {
 	translatedAt(t, site, file, ".env", env).wantFinding(compose.Refusal, "services.db.healthcheck", "upgrade all peers")
 }
 
+func TestLabelsReferToTheirSecrets(t *testing.T) {
+	const file = `services:
+  web: {image: a, labels: {key: a$API_KEY, plain: text}, annotations: {a b: $API_KEY}, deploy: {labels: {key: b$API_KEY}}}
+  idle: {image: a, profiles: [debug], labels: {key: c$API_KEY}}`
+	var references []string
+	for _, secret := range []string{"hunter2", "hunter3"} {
+		o := translated(t, file, ".env", "API_KEY="+secret)
+		o.wantQuiet()
+		for _, object := range o.Objects {
+			if _, is := object.(*v1.Secret); !is && strings.Contains(string(unescapedJSON(object)), "hunter") {
+				t.Errorf("viewers read %s", unescapedJSON(object))
+			}
+		}
+		labels, data := objectOf[*appsv1.Deployment](o, "web").Spec.Template.Annotations, objectOf[*v1.Secret](o, compose.LabelsSecret).Data
+		if key, _ := compose.LabelKey(labels["key"]); string(data[key]) != "a"+secret || len(data) != 4 || labels["plain"] != "text" {
+			t.Errorf("the labels are %v, and the Secret has %q", labels, data)
+		}
+		references = append(references, labels["key"])
+	}
+	if references[0] == references[1] {
+		t.Error("a new value does not recreate the container")
+	}
+}
+
 func TestSecretVariablesThatViewersReadAreNamed(t *testing.T) {
 	for key, value := range map[string]string{
-		"labels": "{a: $DB_PASSWORD}", "deploy": "{labels: {a b: $DB_PASSWORD}}", "working_dir": "/$DB_PASSWORD",
+		"labels": "{rookery.io/a: $DB_PASSWORD}", "working_dir": "/$DB_PASSWORD",
 	} {
 		o := translated(t, serviceWith(key+": "+value), ".env", `DB_PASSWORD='hunter\2 b'`)
 		o.wantFinding(compose.Warning, "services.web."+key, "DB_PASSWORD")

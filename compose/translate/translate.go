@@ -42,6 +42,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 	t.findTies()
 	t.followUpdates()
 	t.workloads()
+	t.addLabelsSecret()
 	t.reportUnkept()
 	t.reportSecrets()
 

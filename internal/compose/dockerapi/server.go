@@ -185,6 +185,9 @@ func (s *server) look(ctx context.Context) (*view, error) {
 		}
 		v.versions[scope], v.all = o.pods.ResourceVersion, append(v.all, o.instances(v, s.log)...)
 	}
+	if err := s.cluster.revealLabels(ctx, v.all); err != nil {
+		return nil, err
+	}
 	v.at = time.Now()
 	s.last.Store(v)
 	return v, nil

@@ -24,6 +24,7 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/objects/replica"
 	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -62,7 +63,7 @@ func (a *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(dockerwire.Frames{To: w, Stream: dockerwire.Stdout}, "1970-01-01T00:00:01.7Z tw")
 		fmt.Fprint(dockerwire.Frames{To: w, Stream: dockerwire.Stdout}, "o")
 		return
-	case verb != "" && !slices.Contains(a.allowed, verb):
+	case verb != "" && !slices.Contains(a.allowed, verb), strings.HasPrefix(path, "/api/v1/namespaces/other/"):
 		w.WriteHeader(http.StatusForbidden)
 	case verb == "exec":
 		echo(w, r)
@@ -70,7 +71,8 @@ func (a *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	fmt.Fprint(w, cmp.Or(map[string]string{
 		"pods": webPod, "pods/web-x/start": `{"unchanged": true}`, "pods/web-x/stop": `{"order": "replaced"}`,
-		"secrets/env": `{"data": {"B": "c2VjcmV0"}}`,
+		"secrets/compose-labels": `{"data": {"k": "c2VjcmV0"}}`,
+		"secrets/env":            `{"data": {"B": "c2VjcmV0"}}`,
 	}[path], "{}"))
 }
 
@@ -293,5 +295,16 @@ func TestACreatedContainerHasTheIDOfItsFirstPod(t *testing.T) {
 	all := o.instances(&view{}, slog.Default())
 	if err != nil || len(all) != 2 || all[1].ID != replica.ID("shop", "set", 2, "app") {
 		t.Errorf("there are %d containers, or %v", len(all), err)
+	}
+}
+
+func TestSecretLabelsAreRevealedToWhoMayReadThem(t *testing.T) {
+	reference := compose.LabelReference("k", "1")
+	for namespace, want := range map[string]string{"shop": "secret", "other": reference} {
+		c := newInstance(&v1.Pod{Namespace: namespace}, v1.Container{})
+		c.Labels["key"] = reference
+		if err := new(fakeAPI).sidecar(t).revealLabels(t.Context(), []*instance{c}); err != nil || c.Labels["key"] != want {
+			t.Errorf("in %s the label is %q: %v", namespace, c.Labels["key"], err)
+		}
 	}
 }

@@ -24,6 +24,9 @@ const (
 	OperatorRole = "rookery:operator"
 )
 
+// LabelsSecret is the only Secret that [SocketRole] may read. It has the secret values of a Compose project's labels.
+const LabelsSecret = "compose-labels"
+
 // IsSocketRole tells whether a ClusterRole is one of those of cmd/dockersocket.
 func IsSocketRole(name string) bool {
 	return slices.Contains([]string{SocketRole, SocketRestartRole, SocketStartStopRole, SocketExecRole}, name)

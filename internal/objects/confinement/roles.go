@@ -12,6 +12,8 @@ import (
 	"k8s.io/apiserver/pkg/authentication/serviceaccount"
 	rbacinformers "k8s.io/client-go/informers/rbac/v1"
 	rbachelpers "k8s.io/kubernetes/pkg/apis/rbac/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 )
 
 // RBAC is the roles and bindings of a cluster.
@@ -47,6 +49,14 @@ func (r Rules) RunPods() bool {
 		r.allow(write, "apps", "deployments replicasets statefulsets daemonsets") || r.allow(write, "batch", "jobs cronjobs")
 }
 
+// readSecrets reports whether the rules let their holder read a Secret that may have a token. That of labels has none.
+func (r Rules) readSecrets() bool {
+	ofLabels := func(rule rbacv1.PolicyRule) bool {
+		return slices.Equal(rule.ResourceNames, []string{carried.LabelsSecret})
+	}
+	return Rules(slices.DeleteFunc(slices.Clone(r), ofLabels)).allow("get list watch", "", "secrets")
+}
+
 // allow tells whether one of the verbs is allowed on some object of one of the resources.
 func (r Rules) allow(verbs, group, resources string) bool {
 	return slices.ContainsFunc(r, func(rule rbacv1.PolicyRule) bool {
@@ -74,7 +84,7 @@ func (r RBAC) Escapes(namespace string, rules Rules) (all []string) {
 			return
 		}
 		has := r.Rules(b.Namespace, b.RoleRef)
-		if relabels(has) || b.Namespace != namespace && (has.RunPods() || has.allow("get list watch", "", "secrets")) {
+		if relabels(has) || b.Namespace != namespace && (has.RunPods() || has.readSecrets()) {
 			all = append(all, fmt.Sprintf("the binding %s gives one of its ServiceAccounts the role %s in %s",
 				b.Name, b.RoleRef.Name, cmp.Or(b.Namespace, "the whole cluster")))
 		}
