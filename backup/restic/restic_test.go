@@ -122,7 +122,7 @@ func TestOnlyChangesAreReadAndAllComesBack(t *testing.T) {
 		t.Errorf("saved:\n%srestored:\n%s", before, after)
 	}
 	s.write(t, "large", 100)
-	third := s.backUp(t, "3", 1)
+	third := s.backUp(t, "3", 4) // size and mtime alone would miss changes
 
 	_, err = s.ask(t.Context(), "tag", "--add", keepTag, first.Snapshot) // which changes its ID
 	must(t, err)
@@ -295,10 +295,10 @@ func TestHowChangesAreFound(t *testing.T) {
 	}{
 		{"", false, "--force"},
 		{"peer=h1", false, "--parent p"},
-		{"peer=h2", false, "--parent p --ignore-inode --tag quick=2026-03-01"},
+		{"peer=h2", false, "--force"},
 		{"peer=h1", true, "--parent p --ignore-ctime --tag quick=2026-03-01"},
 		{"peer=h1 quick=2026-02-20", false, "--parent p --tag quick=2026-02-20"},
-		{"peer=h2 quick=2026-02-20", true, "--parent p --ignore-inode --tag quick=2026-02-20"},
+		{"peer=h2 quick=2026-02-20", true, "--force"},
 		{"peer=h1 quick=2026-01-20", false, "--force"},
 		{"peer=h1 quick=2031-01-20", false, "--force"},
 	} {

@@ -19,7 +19,7 @@ const (
 	stallTime = 30 * time.Minute
 	// reportProgress has restic print its counters every 10 s, also without a terminal.
 	reportProgress = "RESTIC_PROGRESS_FPS=0.1"
-	// rereadAfter bounds how long a change can stay unseen that has kept a file's size and mtime.
+	// rereadAfter bounds how long a change can stay unseen that has kept a file's size, mtime and inode number.
 	rereadAfter = 30 * 24 * time.Hour
 	// stableTrees leaves the device number out of directories, since 0.17. Each btrfs snapshot has another, so without
 	// it all metadata is sent again.
@@ -101,8 +101,10 @@ func (r Repository) is(ctx context.Context, want string) error {
 
 // comparison are the flags that say how changed files are found. earlier are the volume's snapshots, the oldest first.
 func comparison(earlier []snapshot, from Source, now time.Time) []string {
-	if len(earlier) == 0 {
-		return []string{"--force"} // not those of another volume that the claim had
+	// A copy has other inodes and ctimes, and size and mtime alone would miss changes. Without a parent of its own, restic
+	// would take a snapshot of another volume that the claim had.
+	if len(earlier) == 0 || from.Copied || earlier[len(earlier)-1].tag(peerTag) != from.Peer {
+		return []string{"--force"}
 	}
 	parent := earlier[len(earlier)-1]
 	quick, err := time.Parse(time.DateOnly, parent.tag(quickTag))
@@ -115,8 +117,6 @@ func comparison(earlier []snapshot, from Source, now time.Time) []string {
 	}
 	flags := []string{"--parent", parent.ID}
 	switch {
-	case parent.tag(peerTag) != from.Peer, from.Copied: // a copy has other inodes and ctimes
-		flags = append(flags, "--ignore-inode")
 	case from.Linked:
 		flags = append(flags, "--ignore-ctime")
 	case !wasQuick:
