@@ -39,14 +39,19 @@ func (c *Copier) lendToReader(ctx context.Context, name string, readOnly bool) (
 		return "", nil, err
 	}
 	id := session.Of(ctx)
-	unread := c.sessions.resume(id)
+	unread := c.sessions.Resume(id)
 	if unread[name] == (clone{}) {
 		err = c.cloneForReader(ctx, name, id != "", unread)
 	}
 	own, cloned := unread[name]
 	delete(unread, name)
 	done = func() error {
-		if c.sessions.suspend(id, unread, store, c.cfg.Log); !cloned {
+		c.sessions.Suspend(id, unread, func(one clone) {
+			if err := store.Remove(context.Background(), one.name); err != nil {
+				c.cfg.Log.Warn("could not delete a snapshot that a backup did not read", "err", err)
+			}
+		})
+		if !cloned {
 			return nil
 		}
 		return store.Remove(context.WithoutCancel(ctx), own.name)

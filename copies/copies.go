@@ -29,6 +29,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/copies/mirror"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+	"github.com/rundigitalplatform/rookery/volume/session"
 )
 
 // Config is what a [Copier] needs; the fields from Limit on are optional.
@@ -113,7 +114,7 @@ type Copier struct {
 	scrubs   *scrubber
 	journals *journals
 	mirrored *mirrored
-	sessions sessions
+	sessions session.Unread[clone]
 
 	mu    sync.Mutex
 	news  chan struct{} // is closed and replaced after each plan and action

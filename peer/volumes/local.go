@@ -8,8 +8,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/plain"
 )
 
@@ -27,6 +32,31 @@ func (v *Volumes) live(name, files string) (plain.Live, error) {
 	return plain.Live{
 		Name: name, Dir: files, Freeze: v.Files.Guard(v.freeze), Spool: filepath.Join(spool, v.run+rand.Text()), Free: free,
 	}, err
+}
+
+// beside implements files.Config.
+func (v *Volumes) beside(pv *v1.PersistentVolume) (others []*v1.PersistentVolume) {
+	own := pv.Spec.ClaimRef
+	if own == nil {
+		return nil
+	}
+	together := map[string]bool{}
+	v.cfg.Agent.ClaimUsers(func(pod *v1.Pod, claims []string, _ bool) {
+		if pod.Namespace == own.Namespace && slices.Contains(claims, own.Name) {
+			for _, claim := range claims {
+				together[claim] = claim != own.Name
+			}
+		}
+	})
+	all, _ := v.Survey.PVs.List(labels.Everything()) // a cache cannot fail
+	for _, other := range all {
+		ref := other.Spec.ClaimRef
+		if ref != nil && ref.Namespace == own.Namespace && together[ref.Name] && other.Status.Phase == v1.VolumeBound &&
+			volume.Home(other) == v.cfg.Self {
+			others = append(others, other)
+		}
+	}
+	return others
 }
 
 // cleanSpool deletes the copies that an earlier daemon has left.

@@ -175,7 +175,7 @@ func New(cfg Config) (*Volumes, error) {
 	pvs, claims := core.PersistentVolumes(), core.PersistentVolumeClaims()
 	v.Files = files.New(files.Config{
 		Self: cfg.Self, Client: client, Cached: pvs.Lister(), Local: v.pools.Local(), Replicated: v.Copier, Agent: cfg.Agent,
-		Use: v.pools.Use, Live: v.live,
+		Use: v.pools.Use, Live: v.live, Beside: v.beside, Log: v.log,
 	})
 	v.Mounts = mounts.New(mounts.Config{
 		Self: cfg.Self, Client: client, Snapshots: kept, Claims: claims.Lister(), Volumes: pvs.Lister(), Copier: v.Copier,

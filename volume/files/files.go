@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 	"github.com/rundigitalplatform/rookery/volume/plain"
+	"github.com/rundigitalplatform/rookery/volume/session"
 )
 
 // Replicated are the volumes that have copies on other peers. Package copies has them.
@@ -46,12 +48,16 @@ type Config struct {
 	Use func(name string) (done func(), err error)
 	// Live returns the way to read the local volume whose files are in dir.
 	Live func(name, dir string) (plain.Live, error)
+	// Beside returns the other volumes of the pods that use a volume here.
+	Beside func(*v1.PersistentVolume) []*v1.PersistentVolume
+	Log    *slog.Logger
 }
 
 // Volumes are the PersistentVolumes of this machine, of either kind. Its methods may be called concurrently.
 type Volumes struct {
-	cfg   Config
-	fills fills
+	cfg     Config
+	fills   fills
+	moments session.Unread[*plain.Moment]
 }
 
 // New returns volumes of which none is being filled.
@@ -164,7 +170,7 @@ func (v *Volumes) Read(ctx context.Context, name string, w io.Writer) error {
 
 // Visit calls read with the files of a volume whose home this is, as they are at one moment; read must change nothing.
 // copied means that they are a temporary copy of a local volume, with other inodes. For a local volume, Visit can fail
-// after read has succeeded: see [plain.Live.Visit].
+// after read has succeeded: see [plain.Moment.Visit].
 func (v *Volumes) Visit(ctx context.Context, name string, read func(dir string, copied bool) error) error {
 	pv, err := v.cfg.Cached.Get(name)
 	if apierrors.IsNotFound(err) { // the cache is empty when the daemon starts
@@ -184,29 +190,6 @@ func (v *Volumes) Visit(ctx context.Context, name string, read func(dir string, 
 		return err
 	}
 	return errors.Join(read(path, false), done())
-}
-
-func (v *Volumes) visitLocal(ctx context.Context, pv *v1.PersistentVolume, read func(string, bool) error) error {
-	done, err := v.Use(pv)
-	if err != nil {
-		return err
-	}
-	defer done()
-	path, err := v.cfg.Local.Path(volume.Name(pv))
-	if err == nil {
-		err = settle(path)
-	}
-	if err != nil {
-		return err
-	}
-	live, err := v.cfg.Live(volume.Name(pv), path)
-	if err != nil {
-		return err
-	}
-	if v.unused(pv) == nil {
-		live.Freeze = nil
-	}
-	return live.Visit(ctx, read)
 }
 
 // snapshotter is a [Replicated] that gives out a snapshot without making files of it.

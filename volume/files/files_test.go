@@ -72,7 +72,7 @@ func newSite(t *testing.T, awaits bool) site {
 	s.Volumes = New(Config{
 		Self: "h1", Client: fake.NewClientset(pv), Cached: corelisters.NewPersistentVolumeLister(cached),
 		Local: oneVolume{dir: s.dir}, Agent: usedBy(""),
-		Live: func(_, dir string) (plain.Live, error) { return plain.Live{Dir: dir}, nil },
+		Live: func(name, dir string) (plain.Live, error) { return plain.Live{Name: name, Dir: dir}, nil },
 	})
 	return s
 }

@@ -25,42 +25,66 @@ const quiet = time.Hour
 type Live struct {
 	Name   string // of the volume, for Freeze
 	Dir    string
-	Freeze shelf.Freeze // nil: no pod uses the volume
+	Freeze shelf.Freeze // the same for all volumes; nil: no pod uses this one
 	// Spool is a path on the file system of Dir that does not exist yet. It may get up to Free bytes.
 	Spool string
 	Free  int64
 }
 
-// Visit calls read with the files as they are at one moment, or fails. A directory that pods have written to lately
-// is copied as for a snapshot, and read gets the copy. Otherwise, and if the copy fails, read gets the directory
-// itself, and any change during that call is an error.
-func (l Live) Visit(ctx context.Context, read func(dir string, copied bool) error) (err error) {
-	seed := maphash.MakeSeed()
-	before, err := summarize(ctx, l.Dir, seed)
+// Moment is a [Live] directory as it was when [Capture] ran.
+type Moment struct {
+	Live
+	seed  maphash.Seed
+	files summary
+	copy  string // "": the directory is read in place
+	fix   error  // what to do if the directory changes before it has been read
+}
+
+// Capture fixes one moment of several directories. Those that pods have written to lately are copied as for a snapshot.
+// The others, and all if the copy fails, are read in place. The caller discards each moment.
+func Capture(ctx context.Context, group []Live) (all []*Moment, err error) {
+	var busy []*Moment
+	for _, l := range group {
+		m := &Moment{Live: l, seed: maphash.MakeSeed(), fix: errors.New("try again")}
+		if m.files, err = summarize(ctx, l.Dir, m.seed); err != nil {
+			return nil, err
+		}
+		if all = append(all, m); l.Freeze != nil && m.files.recent {
+			busy = append(busy, m)
+		}
+	}
+	if failure := copyAll(ctx, busy); failure != nil {
+		for _, m := range busy {
+			m.copy, m.fix = "", fmt.Errorf("stop its pod, or use a replicated volume. A copy could not be read instead: %w", failure)
+			var unread error
+			m.files, unread = summarize(ctx, m.Dir, m.seed)
+			err = errors.Join(err, unread, m.Discard())
+		}
+	}
+	for _, m := range all {
+		if m.copy == "" && err == nil {
+			err = settle(m.Dir)
+		}
+	}
 	if err != nil {
-		return err
-	}
-	fix := errors.New("try again")
-	if l.Freeze != nil && before.recent {
-		path, failure := l.copy(ctx, before)
-		if failure == nil {
-			return errors.Join(read(path, true), os.RemoveAll(l.Spool))
+		for _, m := range busy {
+			err = errors.Join(err, m.Discard())
 		}
-		fix = fmt.Errorf("stop its pod, or use a replicated volume. A copy could not be read instead: %w", failure)
-		if err := os.RemoveAll(l.Spool); err != nil {
-			return err
-		}
-		if before, err = summarize(ctx, l.Dir, seed); err != nil {
-			return err
-		}
+		return nil, err
 	}
-	if err := settle(l.Dir); err != nil {
-		return err
+	return all, nil
+}
+
+// Visit calls read with the files of the moment, or fails. If read gets the directory itself and not a copy, any change
+// since the moment is an error.
+func (m *Moment) Visit(ctx context.Context, read func(dir string, copied bool) error) error {
+	if m.copy != "" {
+		return read(m.copy, true)
 	}
-	unread := read(l.Dir, false)
-	after, err := summarize(ctx, l.Dir, seed)
-	if err == nil && after.sum != before.sum {
-		err = fmt.Errorf("the files of the local volume changed while they were read: %w", fix)
+	unread := read(m.Dir, false)
+	after, err := summarize(ctx, m.Dir, m.seed)
+	if err == nil && after.sum != m.files.sum {
+		err = fmt.Errorf("the files of the local volume changed while they were read: %w", m.fix)
 	}
 	if err != nil {
 		return err // without unread, which a caller may take for a partial success
@@ -68,34 +92,53 @@ func (l Live) Visit(ctx context.Context, read func(dir string, copied bool) erro
 	return unread
 }
 
-// copy copies the files while pods write, and then those that have changed while the pods are frozen.
-func (l Live) copy(ctx context.Context, files summary) (path string, err error) {
-	if err := os.MkdirAll(l.Spool, 0o700); err != nil {
-		return "", err
+// Discard deletes the copy, if there is one.
+func (m *Moment) Discard() error { return os.RemoveAll(m.Spool) }
+
+// copyAll copies the files while pods write, and then those that have changed while all the pods are frozen.
+func copyAll(ctx context.Context, all []*Moment) (err error) {
+	if len(all) == 0 {
+		return nil
 	}
-	if need := files.bytes + files.recentBytes; need > l.Free && !sharesBlocks(l.Spool) {
-		return "", fmt.Errorf("it needs %s on the volume's disk, which has %s to spare",
-			units.BytesSize(float64(need)), units.BytesSize(float64(max(l.Free, 0))))
+	var need int64 // of all so far, because they may be on one disk
+	names, early := make([]string, len(all)), make([]copied, len(all))
+	for i, m := range all {
+		names[i], need = m.Name, need+m.files.bytes+m.files.recentBytes
+		if early[i], err = m.copyEarly(ctx, need); err != nil {
+			return err
+		}
 	}
-	early, path := copied{Snapshot: earlyCopy}, filepath.Join(l.Spool, finalCopy)
-	began := time.Now()
-	if err := settle(l.Dir); err != nil {
-		return "", err
-	}
-	if early.Stamps, err = capture(ctx, l.Dir, filepath.Join(l.Spool, earlyCopy)); err != nil {
-		return "", err
-	}
-	// A file that has changed since then may have dirty mapped pages, which change without a new stamp.
-	maps.DeleteFunc(early.Stamps, func(_ string, s stamp) bool { return began.Sub(time.Unix(s.Changed.Unix())) < tick })
-	return path, shelf.Frozen(ctx, l.Freeze, []string{l.Name}, func(bool) error {
-		ctx, cancel := context.WithTimeoutCause(ctx, frozen,
-			fmt.Errorf("the pod would be frozen for more than %s", frozen))
+	return shelf.Frozen(ctx, all[0].Freeze, names, func(bool) error {
+		ctx, cancel := context.WithTimeoutCause(ctx, frozen, fmt.Errorf("the pod would be frozen for more than %s", frozen))
 		defer cancel()
-		if _, err := capture(ctx, l.Dir, path, early); err != nil {
-			return cmp.Or(context.Cause(ctx), err)
+		for i, m := range all {
+			m.copy = filepath.Join(m.Spool, finalCopy)
+			if _, err := capture(ctx, m.Dir, m.copy, early[i]); err != nil {
+				return cmp.Or(context.Cause(ctx), err)
+			}
 		}
 		return nil
 	})
+}
+
+// copyEarly copies the files while pods write, if the disk has need bytes to spare.
+func (l Live) copyEarly(ctx context.Context, need int64) (early copied, err error) {
+	if err := os.MkdirAll(l.Spool, 0o700); err != nil {
+		return early, err
+	}
+	if need > l.Free && !sharesBlocks(l.Spool) {
+		return early, fmt.Errorf("it needs %s on the volume's disk, which has %s to spare",
+			units.BytesSize(float64(need)), units.BytesSize(float64(max(l.Free, 0))))
+	}
+	began := time.Now()
+	if err := settle(l.Dir); err != nil {
+		return early, err
+	}
+	early.Snapshot = earlyCopy
+	early.Stamps, err = capture(ctx, l.Dir, filepath.Join(l.Spool, earlyCopy))
+	// A file that has changed since then may have dirty mapped pages, which change without a new stamp.
+	maps.DeleteFunc(early.Stamps, func(_ string, s stamp) bool { return began.Sub(time.Unix(s.Changed.Unix())) < tick })
+	return early, err
 }
 
 // sharesBlocks reports whether a copy in dir takes no space for its data, as on XFS and btrfs.

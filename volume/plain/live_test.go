@@ -45,7 +45,11 @@ func TestALiveDirectoryIsReadAtOneMomentOrNotAtAll(t *testing.T) {
 				t.Fatal(err)
 			}
 			var got string
-			err := l.Visit(t.Context(), func(dir string, _ bool) error {
+			moments, err := Capture(t.Context(), []Live{l})
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = moments[0].Visit(t.Context(), func(dir string, _ bool) error {
 				log, err := os.ReadFile(filepath.Join(dir, "log"))
 				if tt.writes {
 					err = errors.Join(err, commit("later"))
@@ -60,9 +64,49 @@ func TestALiveDirectoryIsReadAtOneMomentOrNotAtAll(t *testing.T) {
 			if tt.failure == "" && (err != nil || got != tt.want) || !strings.Contains(fmt.Sprint(err), tt.failure) {
 				t.Errorf("read %q: %v", got, err)
 			}
+			if err := moments[0].Discard(); err != nil {
+				t.Error(err)
+			}
 			if _, err := os.Stat(l.Spool); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("the copy is left: %v", err)
 			}
 		})
+	}
+}
+
+// The log and the table are in two volumes, and the database commits between the two reads.
+func TestTwoLiveDirectoriesShareAMoment(t *testing.T) {
+	for free, want := range map[int64]string{1 << 30: "first", 0: "changed while they were read"} {
+		var group []Live
+		commit := func(text string) {
+			for _, l := range group {
+				if err := os.WriteFile(filepath.Join(l.Dir, "file"), []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		freeze := func(context.Context, string) (func() error, bool, error) {
+			return func() error { return nil }, true, nil
+		}
+		for range 2 {
+			group = append(group, Live{Dir: t.TempDir(), Spool: filepath.Join(t.TempDir(), "spool"), Free: free, Freeze: freeze})
+		}
+		if free == 0 && sharesBlocks(group[0].Dir) {
+			continue
+		}
+		commit("first")
+		moments, err := Capture(t.Context(), group)
+		if err != nil {
+			t.Fatal(err)
+		}
+		commit("later")
+		var got []byte
+		err = moments[1].Visit(t.Context(), func(dir string, _ bool) (err error) {
+			got, err = os.ReadFile(filepath.Join(dir, "file"))
+			return err
+		})
+		if !strings.Contains(fmt.Sprint(string(got), err), want) {
+			t.Errorf("with %d bytes free, read %q: %v", free, got, err)
+		}
 	}
 }
