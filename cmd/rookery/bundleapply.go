@@ -26,6 +26,7 @@ import (
 type applyOptions struct {
 	yes, dryRun, wait, add, keepVersion, imagesOnly bool
 	variables                                       map[string]string
+	variablesFrom                                   []string
 	secret                                          string
 }
 
@@ -51,6 +52,8 @@ trusts, changes nothing. If the command is interrupted, run it again.`,
 	f.BoolVar(&o.keepVersion, "keep-version", false, "do not update Rookery itself")
 	f.BoolVar(&o.imagesOnly, "images-only", false, "only load the images that peers lack, also of a bundle that the site has had")
 	f.StringToStringVar(&o.variables, "var", nil, "NAME=VALUE of a variable of this site; the Source remembers it")
+	f.StringArrayVar(&o.variablesFrom, "variables-from", nil,
+		"configmap/NAME or secret/NAME in kube-system, whose keys are variables; the Source remembers it")
 	f.StringVar(&o.secret, "secret", "", "Secret in kube-system with the age keys for SOPS; the Source remembers it")
 	return c
 }
@@ -76,7 +79,7 @@ func (o applyOptions) run(c *cobra.Command, path string) error {
 			return part.Name == bundle.Files || strings.HasPrefix(part.Name, bundle.Manifests+"/")
 		})
 	}
-	files := bundleFiles{Bundle: b, variables: o.variables, secret: o.secret, out: out}
+	files := bundleFiles{Bundle: b, variables: o.variables, from: o.variablesFrom, secret: o.secret, out: out}
 	plan, err := site.Plan(ctx, b)
 	if err == nil {
 		err = files.show(ctx, plan)

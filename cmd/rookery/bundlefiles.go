@@ -25,6 +25,7 @@ import (
 type bundleFiles struct {
 	apply.Bundle
 	variables map[string]string
+	from      []string // --variables-from
 	secret    string
 	program   string   // the rookery to ask; empty: this one
 	env       []string // is added to its environment
@@ -71,7 +72,7 @@ func (f *bundleFiles) ask(ctx context.Context, step request.Step) (err error) {
 	}
 	return askCarried(ctx, program, request.Request{
 		Step: step, Name: f.Name, Serial: f.Serial, Signer: f.Signer(), Archive: filepath.Join(f.Dir, bundle.Files),
-		Path: f.Path, Variables: f.variables, Secret: f.secret, ClusterFlags: target.args(),
+		Path: f.Path, Variables: f.variables, VariablesFrom: f.from, Secret: f.secret, ClusterFlags: target.args(),
 	}, f.env, f.out)
 }
 

@@ -100,7 +100,7 @@ func (c *Client) Offer(ctx context.Context, source *delivery.Source, dir string,
 		return err
 	}
 	return c.Patch(ctx, source, map[string]any{"spec": map[string]any{
-		"path": source.Spec.Path, "variables": source.Spec.Variables,
+		"path": source.Spec.Path, "variables": source.Spec.Variables, "variablesFrom": source.Spec.VariablesFrom,
 		"bundle": map[string]any{"serial": bundle.Serial, "digest": archive.Digest, "signer": bundle.Signer},
 	}})
 }

@@ -53,7 +53,9 @@ func TestBundlesAtARunningSite(t *testing.T) {
 	if object, err := source.get(); err != nil || object.Spec.Bundle.Serial != 0 {
 		t.Fatalf("after a dry run: %+v, %v", object, err)
 	}
-	sh("h2", "rookery bundle apply 2 --var REPLICAS=1 --yes") // h1 supplies the layer
+	contains(t, sh("h2", "! rookery bundle apply 2 --var DB_PASSWORD=hunter2 --yes 2>&1"), "--variables-from")
+	sh("h2", "rookery -n kube-system create secret generic site-variables --from-literal REPLICAS=1")
+	sh("h2", "rookery bundle apply 2 --variables-from secret/site-variables --yes") // h1 supplies the layer
 	contains(t, sh("h2", "rookery -n bundled get deployment app -o wide"), "1/1", "localhost/bundled:2")
 	refused("2", "applied here already")
 	sh("h3", "rookery bundle apply 1 --images-only --yes")

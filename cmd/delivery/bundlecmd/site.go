@@ -2,9 +2,9 @@ package bundlecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"time"
 
@@ -48,7 +48,7 @@ func atSite(ctx context.Context, r request.Request, dir string, out io.Writer) e
 			fmt.Fprintln(out, "its files change no object")
 		}
 		if err != nil && !exists {
-			return fmt.Errorf("%w\nThere is no source %s yet. Give variables with --var, and age keys with --secret age, after "+
+			return fmt.Errorf("%w\nThere is no source %s yet. Give variables with --var or --variables-from, and age keys with --secret age, after "+
 				"`rookery -n kube-system create secret generic age --from-file=sops.agekey=FILE`", err, r.Name)
 		}
 		return err
@@ -58,7 +58,7 @@ func atSite(ctx context.Context, r request.Request, dir string, out io.Writer) e
 		} else if r.Secret != "" {
 			spec := source.Spec
 			err = c.Patch(ctx, source, map[string]any{"spec": map[string]any{"secretName": r.Secret}})
-			source.Spec.Path, source.Spec.Variables = spec.Path, spec.Variables // they change with the files
+			source.Spec = spec // the rest changes with the files
 		}
 		if err != nil {
 			return err
@@ -107,7 +107,7 @@ func sourceOf(ctx context.Context, c *client.Client, r request.Request) (source 
 	switch exists = err == nil; {
 	case apierrors.IsNotFound(err):
 		source = &delivery.Source{ObjectMeta: metav1.ObjectMeta{Namespace: delivery.SiteNamespace, Name: r.Name}}
-		source.Spec.Bundle = &delivery.Bundle{}
+		source.Spec.Bundle, err = &delivery.Bundle{}, nil
 	case err != nil:
 		return nil, false, err
 	case source.Spec.Bundle == nil:
@@ -120,11 +120,13 @@ func sourceOf(ctx context.Context, c *client.Client, r request.Request) (source 
 	if r.Secret != "" {
 		source.Spec.SecretName = r.Secret
 	}
-	if source.Spec.Variables == nil {
-		source.Spec.Variables = map[string]string{}
+	for name, value := range r.Variables {
+		err = errors.Join(err, client.SetVariable(&source.Spec, name, value))
 	}
-	maps.Copy(source.Spec.Variables, r.Variables)
-	return source, exists, nil
+	if len(r.VariablesFrom) > 0 && err == nil {
+		source.Spec.VariablesFrom, err = client.ParseVariablesFrom(r.VariablesFrom)
+	}
+	return source, exists, err
 }
 
 func untar(archive, dir string) error {

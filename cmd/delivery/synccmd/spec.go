@@ -15,8 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/compose/load"
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/client"
 	"github.com/rundigitalplatform/rookery/delivery/fetch"
 )
 
@@ -202,35 +202,20 @@ func clone[T any](p *T) *T {
 	return new(*p)
 }
 
-func (o *specOptions) variables(spec *delivery.Spec) error {
+func (o *specOptions) variables(spec *delivery.Spec) (err error) {
 	for _, assignment := range o.list("var") {
 		name, value, ok := strings.Cut(assignment, "=")
 		if !ok || name == "" {
 			return fmt.Errorf("--var %q: write NAME=VALUE", assignment)
 		}
-		if load.LooksSecret(name, value) && spec.Variables[name] != value {
-			return fmt.Errorf("--var %s looks like a secret, and the role view could read it in the Source: put it into a "+
-				"Secret, or a ConfigMap if it is public, and name that with --variables-from", name)
+		if err := client.SetVariable(spec, name, value); err != nil {
+			return err
 		}
-		if spec.Variables == nil {
-			spec.Variables = map[string]string{}
-		}
-		spec.Variables[name] = value
 	}
 	if o.flags.Changed("variables-from") {
-		spec.VariablesFrom = nil
+		spec.VariablesFrom, err = client.ParseVariablesFrom(o.list("variables-from"))
 	}
-	for _, from := range o.list("variables-from") {
-		switch kind, name, _ := strings.Cut(from, "/"); {
-		case name != "" && (strings.EqualFold(kind, "configmap") || kind == "cm"):
-			spec.VariablesFrom = append(spec.VariablesFrom, delivery.VariablesFrom{ConfigMap: name})
-		case name != "" && strings.EqualFold(kind, "secret"):
-			spec.VariablesFrom = append(spec.VariablesFrom, delivery.VariablesFrom{Secret: name})
-		default:
-			return fmt.Errorf("--variables-from %q: write configmap/NAME or secret/NAME", from)
-		}
-	}
-	return nil
+	return err
 }
 
 func (o *specOptions) keys(spec *delivery.Spec) error {

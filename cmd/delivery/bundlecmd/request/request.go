@@ -35,6 +35,8 @@ type Request struct {
 	// Variables and Secret are added to the Source's spec. Pack uses the variables to find images.
 	Variables map[string]string `json:"variables,omitempty"`
 	Secret    string            `json:"secret,omitempty"`
+	// VariablesFrom, if not empty, replaces that list of the Source. Each is configmap/NAME or secret/NAME.
+	VariablesFrom []string `json:"variablesFrom,omitempty"`
 	// ClusterFlags are kubectl's, which name the cluster.
 	ClusterFlags []string `json:"clusterFlags,omitempty"`
 }
