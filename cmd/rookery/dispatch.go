@@ -76,7 +76,7 @@ func listsState(c *cobra.Command) bool {
 	path := strings.TrimSuffix(strings.TrimPrefix(c.CommandPath(), "rookery "), " list")
 	return slices.Contains([]string{
 		"volumes", "volumes kept", "volumes points", "pools", "operations", "backup schedule", "token", "users", "sessions",
-		"settings", "bundle keys",
+		"settings", "bundle keys", "image",
 	}, path)
 }
 

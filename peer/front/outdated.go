@@ -28,6 +28,6 @@ func listsState(path string) bool {
 		_, list, _ = strings.Cut(below, "/")
 	}
 	return slices.Contains([]string{
-		"volumes", "kept", "restore-points", "pools", "storage/tasks", "backup-schedule", "tokens", "users", "settings",
+		"volumes", "kept", "restore-points", "pools", "storage/tasks", "backup-schedule", "tokens", "users", "settings", "images",
 	}, list)
 }
