@@ -42,12 +42,19 @@ func (s *Server) newAuthorizer() (authorizer.Authorizer, authorizer.RuleResolver
 	)
 	s.open = revocation.New(byRole,
 		r.Roles().Informer(), r.RoleBindings().Informer(), r.ClusterRoles().Informer(), r.ClusterRoleBindings().Informer())
+	ofUsers, err := union.New(
+		union.NamedAuthorizer{AuthorizerName: "KubeSystem", Authorizer: guardSystemNamespace(byRole, s.factory.Core().V1().Namespaces().Lister())},
+		union.NamedAuthorizer{AuthorizerName: "Roles", Authorizer: s.open},
+	)
+	if err != nil {
+		return nil, nil, fmt.Errorf("build authorizer of users: %w", err)
+	}
 	ofPeers := node.NewAuthorizer(s.graph, nodeidentifier.NewDefaultNodeIdentifier(), bootstrappolicy.NodeRules())
 	all, err := union.New(
 		union.NamedAuthorizer{AuthorizerName: "OpenPaths", Authorizer: open},
 		union.NamedAuthorizer{AuthorizerName: "Masters", Authorizer: authorizerfactory.NewPrivilegedGroups(user.SystemPrivilegedGroup)},
 		union.NamedAuthorizer{AuthorizerName: "Node", Authorizer: ofPeers},
-		union.NamedAuthorizer{AuthorizerName: "RBAC", Authorizer: &onceRead{Authorizer: s.open, read: []cache.InformerSynced{
+		union.NamedAuthorizer{AuthorizerName: "RBAC", Authorizer: &onceRead{Authorizer: ofUsers, read: []cache.InformerSynced{
 			r.Roles().Informer().HasSynced, r.RoleBindings().Informer().HasSynced, r.ClusterRoles().Informer().HasSynced, r.ClusterRoleBindings().Informer().HasSynced,
 		}}},
 	)

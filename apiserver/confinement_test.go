@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	clientrest "k8s.io/client-go/rest"
 
+	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/test/poll"
@@ -84,7 +85,7 @@ func TestUsersAreConfinedUntilTheNamespaceIsOpened(t *testing.T) {
 	} {
 		template := plain.DeepCopy()
 		change(template)
-		for name, want := range map[string]bool{"bob": true, robot: true, "eve": what != "a share", operator: false} {
+		for name, want := range map[string]bool{"bob": true, robot: true, "eve": true, operator: false} {
 			pod, workload := create(as(name), template)
 			shared := strings.Contains(fmt.Sprint(pod), "separate namespaces") // see below
 			if confined(pod) != want || confined(workload) != want || !want && pod != nil && !shared {
@@ -108,8 +109,42 @@ func TestUsersAreConfinedUntilTheNamespaceIsOpened(t *testing.T) {
 		}
 	}
 
-	// Where both have met before, the workload stays the administrator's.
+	must(p.admin.RbacV1().RoleBindings("agents").Create(ctx, &rbacv1.RoleBinding{
+		Name: "edit", RoleRef: edit, Subjects: []rbacv1.Subject{{Kind: "User", Name: "bob"}},
+	}, metav1.CreateOptions{FieldManager: confinement.RestoreManager}))
+
+	// Nor does a ServiceAccount with rights in the whole cluster.
+	_, account := p.admin.RbacV1().ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{
+		Name: "robot", RoleRef: edit, Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: "default", Name: "robot"}},
+	}, metav1.CreateOptions{})
+	must(p.admin.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{Name: "tools"}, metav1.CreateOptions{}))
+	_, user := p.admin.RbacV1().RoleBindings("tools").Create(ctx, &rbacv1.RoleBinding{
+		Name: "edit", RoleRef: edit, Subjects: []rbacv1.Subject{{Kind: "User", Name: "bob"}},
+	}, metav1.CreateOptions{})
+	for _, err := range []error{account, user} {
+		if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "act as that ServiceAccount") {
+			t.Errorf("sharing a namespace with an operator: %v", err)
+		}
+	}
+
+	// An editor of the whole cluster does not become a controller.
+	system := as("eve").CoreV1()
+	_, secrets := system.Secrets("kube-system").List(ctx, metav1.ListOptions{})
+	_, accounts := system.ServiceAccounts("kube-system").Create(ctx, &corev1.ServiceAccount{Name: "a"}, metav1.CreateOptions{})
+	disguised := clientrest.CopyConfig(server)
+	disguised.TLSClientConfig = p.ca.sign(t, time.Now().Add(time.Hour), "eve")
+	disguised.Impersonate.UserName = "system:serviceaccount:kube-system:replicaset-controller"
+	impersonation, _ := create(client(t, disguised), agent)
+	for _, err := range []error{secrets, accounts, impersonation} {
+		if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), "users can only view it") {
+			t.Errorf("an editor in kube-system: %v", err)
+		}
+	}
 	open := map[string]string{podoptions.EnforceLabel: "privileged"}
+	must(p.admin.CoreV1().Namespaces().Update(ctx, &corev1.Namespace{Name: "kube-system", Labels: open}, metav1.UpdateOptions{}))
+	poll.NoError(t, patience, func() error { _, err := system.Secrets("kube-system").List(ctx, metav1.ListOptions{}); return err })
+
+	// Where both have met before, the workload stays the administrator's.
 	must(p.admin.CoreV1().Namespaces().Update(ctx, &corev1.Namespace{Name: "default", Labels: open}, metav1.UpdateOptions{}))
 	must(p.admin.AppsV1().Deployments("default").Create(ctx, deployment(agent), metav1.CreateOptions{}))
 	must(p.admin.CoreV1().Pods("default").Create(ctx, &corev1.Pod{Name: "agent", Spec: agent.Spec}, metav1.CreateOptions{}))

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 )
 
@@ -122,7 +123,7 @@ func (a *applier) create(ctx context.Context, s Step) error {
 }
 
 func (s Step) create(ctx context.Context, obj *unstructured.Unstructured) error {
-	if _, err := s.resource.Create(ctx, obj, metav1.CreateOptions{}); err != nil {
+	if _, err := s.resource.Create(ctx, obj, metav1.CreateOptions{FieldManager: confinement.RestoreManager}); err != nil {
 		return err
 	}
 	return s.giveManagers(ctx)

@@ -153,7 +153,7 @@ func roleFlags(c *cobra.Command) *accountwire.Role {
 func unconfinedFlag(c *cobra.Command) func() string {
 	c.Long = "A role that runs pods in one namespace, such as edit, gives that namespace the Pod Security level " +
 		"baseline. If its workloads need the machine, nothing is changed without --unconfined. In the whole cluster, " +
-		"such a role can always become root."
+		"such a role always needs --unconfined."
 	on := c.Flags().Bool("unconfined", false, "do not confine the namespace: the user can become root on every machine")
 	return func() string { return fmt.Sprintf("?%s=%t", accountwire.Unconfined, *on) }
 }

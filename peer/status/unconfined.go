@@ -7,14 +7,16 @@ import (
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
-// unconfined names the people who were given one namespace, and can become root from there. That is a warning, unless an
-// administrator has chosen a Pod Security level for the namespace.
+// unconfined names the people who are not administrators, and can become root from a namespace. That is a warning, unless
+// an administrator has chosen a Pod Security level for the namespace.
 func (c comparison) unconfined() (all []admin.Problem) {
 	for _, ns := range c.Namespaces {
 		people, reasons := c.rootsIn(ns)
@@ -24,7 +26,7 @@ func (c comparison) unconfined() (all []admin.Problem) {
 		p := admin.Problem{
 			ID: "unconfined", Severity: admin.Remark,
 			What: fmt.Sprintf("lets %s become root on every machine: %s", joined(people, "and"), strings.Join(reasons, "; ")),
-			Do:   fmt.Sprintf("if that is not meant, remove the cause, or their roles: `rookery -n %s get rolebindings -o wide`", ns.Name),
+			Do:   fmt.Sprintf("if that is not meant, remove the cause, or their roles: `rookery -n %s get rolebindings,clusterrolebindings -o wide`", ns.Name),
 		}
 		if ns.Labels[podoptions.EnforceLabel] == "" {
 			p.Severity = admin.Warning
@@ -37,26 +39,38 @@ func (c comparison) unconfined() (all []admin.Problem) {
 
 // rootsIn returns those people and the reasons, sorted.
 func (c comparison) rootsIn(ns *corev1.Namespace) (people, reasons []string) {
+	if ns.Name == metav1.NamespaceSystem && !confinement.Opened(ns.Labels) {
+		return nil, nil // users can only view it
+	}
 	shared := sync.OnceValue(func() []string { return c.waysOutOf(ns) })
+	judge := func(b *rbacv1.RoleBinding, rules confinement.Rules) {
+		if !rules.RunPods() || len(confinement.People(b)) == 0 {
+			return
+		}
+		if why := append(c.RBAC.Escapes(ns.Name, rules), shared()...); len(why) > 0 {
+			people, reasons = append(people, confinement.People(b)...), append(reasons, why...)
+		}
+	}
 	for _, b := range c.RBAC.RoleBindings {
-		if b.Namespace != ns.Name || !slices.ContainsFunc(b.Subjects, confinement.IsPerson) {
+		if b.Namespace == ns.Name {
+			judge(b, c.RBAC.Rules(ns.Name, b.RoleRef))
+		}
+	}
+	for _, b := range c.RBAC.ClusterRoleBindings {
+		if b.Labels[rbacDefaultsLabel] != "" {
 			continue
 		}
-		rules := c.RBAC.Rules(ns.Name, b.RoleRef)
-		if !rules.RunPods() {
-			continue
-		}
-		why := append(c.RBAC.Escapes(ns.Name, rules), shared()...)
-		for _, s := range b.Subjects {
-			if len(why) > 0 && confinement.IsPerson(s) {
-				people, reasons = append(people, fmt.Sprintf("%s %q", strings.ToLower(s.Kind), s.Name)), append(reasons, why...)
-			}
+		if rules := c.RBAC.Rules("", b.RoleRef); !rules.OpenNamespaces() { // otherwise they are administrators
+			judge((*rbacv1.RoleBinding)(b), rules)
 		}
 	}
 	slices.Sort(people)
 	slices.Sort(reasons)
 	return slices.Compact(people), slices.Compact(reasons)
 }
+
+// rbacDefaultsLabel marks the bindings of Kubernetes' own components.
+const rbacDefaultsLabel = "kubernetes.io/bootstrapping"
 
 // waysOutOf returns the reasons that hold for every role. Admission keeps users out of an administrator's privileged pod,
 // but they can still change the ConfigMaps, Secrets and volumes that it reads.

@@ -21,6 +21,7 @@ func TestUnconfinedUsersAreNamed(t *testing.T) {
 		{"baseline", "edit", "local:bob", operator, "edit in the whole cluster", false},
 		{"baseline", "edit", "local:bob", "", "", false},
 		{"", "view", "local:bob", "", "", false},
+		{"", "view", "local:bob", `{subjects: [{kind: User, name: eve}], roleRef: {kind: ClusterRole, name: edit}}`, `"eve" become root`, true},
 	} {
 		var o Objects
 		if err := yaml.Unmarshal([]byte(`

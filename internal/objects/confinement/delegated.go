@@ -30,12 +30,19 @@ func (r RBAC) Delegated(namespace *corev1.Namespace) bool {
 	})
 }
 
-func isForPeople(b *rbacv1.RoleBinding) bool {
-	usual := b.RoleRef.Kind == "ClusterRole" && (b.RoleRef.Name == "edit" || b.RoleRef.Name == "admin")
-	return slices.ContainsFunc(b.Subjects, func(s rbacv1.Subject) bool {
-		account := s.Kind == rbacv1.ServiceAccountKind || strings.HasPrefix(s.Name, "system:serviceaccount")
-		return !account || usual && b.Labels["app.kubernetes.io/managed-by"] == ""
-	})
+func isForPeople(b *rbacv1.RoleBinding) bool { return len(People(b)) > 0 }
+
+// People names the subjects of a binding that stand for people: users, groups, and the ServiceAccounts that were given
+// the role edit or admin in a namespace by hand.
+func People(b *rbacv1.RoleBinding) (all []string) {
+	byHand := b.RoleRef.Kind == "ClusterRole" && (b.RoleRef.Name == "edit" || b.RoleRef.Name == "admin") &&
+		b.Namespace != "" && b.Labels["app.kubernetes.io/managed-by"] == ""
+	for _, s := range b.Subjects {
+		if byHand || s.Kind != rbacv1.ServiceAccountKind && !strings.HasPrefix(s.Name, "system:serviceaccount") {
+			all = append(all, fmt.Sprintf("%s %q", strings.ToLower(s.Kind), s.Name))
+		}
+	}
+	return all
 }
 
 // route tells whether the rules let their holder decide where requests for a host go.
@@ -64,23 +71,40 @@ func AskDelegated(ctx context.Context, client kubernetes.Interface, name string)
 	return r.Delegated(namespace), nil
 }
 
-// SharingCause marks admission's refusal to have users and a privileged workload in a namespace without a level.
+// SharingCause marks admission's refusal to have users in a namespace that has a way to root.
 const SharingCause metav1.CauseType = "SharedWithPrivilegedWorkload"
 
-// UsersOf returns the users and groups whom a RoleBinding lets run pods in a namespace, sorted.
+// RestoreManager is the field manager of a restore, which that refusal does not apply to.
+const RestoreManager = "rookery-restore"
+
+// UsersOf returns the [People] whom a RoleBinding lets run pods in a namespace, sorted.
 func (r RBAC) UsersOf(namespace string) (all []string) {
 	for _, b := range r.RoleBindings {
-		for _, s := range b.Subjects {
-			if b.Namespace == namespace && IsPerson(s) && r.Rules(namespace, b.RoleRef).RunPods() {
-				all = append(all, fmt.Sprintf("%s %q", strings.ToLower(s.Kind), s.Name))
-			}
+		if b.Namespace == namespace && r.Rules(namespace, b.RoleRef).RunPods() {
+			all = append(all, People(b)...)
 		}
 	}
 	slices.Sort(all)
 	return all
 }
 
-// IsPerson reports whether a subject is a user or a group of users, and not a part of the system.
-func IsPerson(s rbacv1.Subject) bool {
-	return s.Kind != rbacv1.ServiceAccountKind && !strings.HasPrefix(s.Name, "system:")
+// NamespacesWithUsers returns the namespaces that have [RBAC.UsersOf], sorted.
+func (r RBAC) NamespacesWithUsers() (all []string) {
+	for _, b := range r.RoleBindings {
+		if isForPeople(b) && r.Rules(b.Namespace, b.RoleRef).RunPods() {
+			all = append(all, b.Namespace)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// With returns r with one more binding, which is a ClusterRoleBinding if it has no namespace.
+func (r RBAC) With(b *rbacv1.RoleBinding) RBAC {
+	if b.Namespace == "" {
+		r.ClusterRoleBindings = append(slices.Clip(r.ClusterRoleBindings), (*rbacv1.ClusterRoleBinding)(b))
+	} else {
+		r.RoleBindings = append(slices.Clip(r.RoleBindings), b)
+	}
+	return r
 }

@@ -49,6 +49,9 @@ func (r Rules) RunPods() bool {
 		r.allow(write, "apps", "deployments replicasets statefulsets daemonsets") || r.allow(write, "batch", "jobs cronjobs")
 }
 
+// OpenNamespaces reports whether the rules let their holder change a namespace's Pod Security level.
+func (r Rules) OpenNamespaces() bool { return r.allow("update patch", "", "namespaces") }
+
 // readSecrets reports whether the rules let their holder read a Secret that may have a token. That of labels has none.
 func (r Rules) readSecrets() bool {
 	ofLabels := func(rule rbacv1.PolicyRule) bool {
@@ -75,8 +78,7 @@ func (r RBAC) Escapes(namespace string, rules Rules) (all []string) {
 	if namespace == metav1.NamespaceSystem {
 		return []string{"it has the cluster's own Secrets and ServiceAccounts"}
 	}
-	relabels := func(rules Rules) bool { return rules.allow("update patch", "", "namespaces") }
-	if relabels(rules) {
+	if rules.OpenNamespaces() {
 		all = append(all, "the role may change the namespace's Pod Security level")
 	}
 	check := func(b *rbacv1.RoleBinding) {
@@ -84,7 +86,7 @@ func (r RBAC) Escapes(namespace string, rules Rules) (all []string) {
 			return
 		}
 		has := r.Rules(b.Namespace, b.RoleRef)
-		if relabels(has) || b.Namespace != namespace && (has.RunPods() || has.readSecrets()) {
+		if has.OpenNamespaces() || b.Namespace != namespace && (has.RunPods() || has.readSecrets()) {
 			all = append(all, fmt.Sprintf("the binding %s gives one of its ServiceAccounts the role %s in %s",
 				b.Name, b.RoleRef.Name, cmp.Or(b.Namespace, "the whole cluster")))
 		}
@@ -97,6 +99,14 @@ func (r RBAC) Escapes(namespace string, rules Rules) (all []string) {
 	}
 	slices.Sort(all)
 	return all
+}
+
+// EscapesToCluster returns those [RBAC.Escapes] of a namespace's ServiceAccounts that lead to the whole cluster.
+func (r RBAC) EscapesToCluster(namespace string) []string {
+	r.RoleBindings = slices.DeleteFunc(slices.Clone(r.RoleBindings), func(b *rbacv1.RoleBinding) bool {
+		return b.Namespace != metav1.NamespaceSystem
+	})
+	return r.Escapes(namespace, nil)
 }
 
 func isAccountOf(namespace string, s rbacv1.Subject, in *rbacv1.RoleBinding) bool {

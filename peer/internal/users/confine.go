@@ -25,7 +25,7 @@ type plan struct {
 	answer     accountwire.Changed
 }
 
-// planGrant changes nothing. It refuses a role in one namespace that would make the user root, unless that is asked for.
+// planGrant changes nothing. It refuses a role that would make the user root, unless that is asked for.
 func (a asked) planGrant(name string, role accountwire.Role) (p plan, _ error) {
 	err := a.roles.grant(a.Context(), name, role, metav1.DryRunAll)
 	if err != nil && !apierrors.HasStatusCause(err, confinement.SharingCause) { // the obstacles below name that workload
@@ -36,7 +36,10 @@ func (a asked) planGrant(name string, role accountwire.Role) (p plan, _ error) {
 		return p, err
 	}
 	root := fmt.Sprintf("With the role %s, %s can become root on every machine.", role, name)
-	if role.Namespace == "" {
+	accepted := a.URL.Query().Get(accountwire.Unconfined) == "true"
+	if role.Namespace == "" && !accepted {
+		return p, caller.Errorf(http.StatusPreconditionRequired, "%s Nothing was changed. Give the role in one namespace", root)
+	} else if role.Namespace == "" {
 		return plan{answer: accountwire.Changed{Warning: root}}, nil
 	}
 	namespace, err := a.client.CoreV1().Namespaces().Get(a.Context(), role.Namespace, metav1.GetOptions{})
@@ -44,15 +47,13 @@ func (a asked) planGrant(name string, role accountwire.Role) (p plan, _ error) {
 		return p, err
 	}
 	obstacles, rawSockets, err := a.obstacles(namespace, granted.Rules)
-	switch enforced := confinement.Enforced(namespace); {
+	switch {
 	case err != nil:
 		return p, err
-	case enforced && len(obstacles) == 0:
+	case confinement.Enforced(namespace) && len(obstacles) == 0:
 		p.answer.Note = fmt.Sprintf("%s is confined by the Pod Security level of the namespace %s.", name, namespace.Name)
-	case a.URL.Query().Get(accountwire.Unconfined) == "true":
-		if p.answer.Warning = root; !enforced {
-			p.level = "privileged" // as without a label, but known to be meant
-		}
+	case accepted:
+		p.level, p.answer.Warning = "privileged", root
 	case len(obstacles) > 0:
 		return p, caller.Errorf(http.StatusPreconditionRequired, "%s would be root on every machine, because the "+
 			"namespace %s cannot be confined: %s. Nothing was changed. Remove the cause, or choose the role view",

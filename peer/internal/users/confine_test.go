@@ -55,6 +55,7 @@ func TestAGrantConfinesAndStopsNoWorkload(t *testing.T) {
 		Names: func() ([]string, error) { return []string{"console.org"}, nil },
 	})
 	must(nil, api.Users().Add(ctx, "bob", "three unrelated words"))
+	must(nil, api.Users().Add(ctx, "ann", "three unrelated words"))
 	root := request.WithUser(ctx, &user.DefaultInfo{Name: "root", Groups: []string{user.SystemPrivilegedGroup}})
 	const edit, plain, path = "system:aggregate-to-edit", "emptyDir: {}", "hostPath: {path: /srv}"
 	const share = "nfs: {server: nas.test, path: /media, readOnly: true}"
@@ -97,6 +98,15 @@ func TestAGrantConfinesAndStopsNoWorkload(t *testing.T) {
 		controller := kubernetes.NewForConfigOrDie(api.ClientConfig("system:serviceaccount:kube-system:replicaset-controller"))
 		pod := &corev1.Pod{ObjectMeta: d.Spec.Template.ObjectMeta, Spec: d.Spec.Template.Spec}
 		must(controller.CoreV1().Pods(c.namespace).Create(ctx, pod, create))
+	}
+
+	for query, want := range map[string]int{"": 428, "?unconfined=true": 200} { // in the whole cluster
+		w := httptest.NewRecorder()
+		mux.ServeHTTP(w, httptest.NewRequestWithContext(root, "POST", "/rookery/v1/users/ann/grant"+query,
+			strings.NewReader(fmt.Sprintf(`{"name": %q}`, edit))))
+		if w.Code != want {
+			t.Errorf("%s in the whole cluster%s: %d %s", edit, query, w.Code, w.Body)
+		}
 	}
 
 	bob := kubernetes.NewForConfigOrDie(api.ClientConfig("local:bob")).AppsV1().Deployments("nas")
