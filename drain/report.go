@@ -86,6 +86,9 @@ func ReadWith(ctx context.Context, api kubernetes.Interface, node *v1.Node, requ
 		state.Devices, unread = devices(ctx, api.ResourceV1(), pointers.To(state.Pods))
 	}
 	r, err := Look(node, request, state, budgets.Items)
+	if request == nil && err == nil {
+		r.addLostFiles(ctx, api, node)
+	}
 	if unread != nil {
 		r.Warnings = append(r.Warnings, unread.Error())
 	}

@@ -28,6 +28,8 @@ const (
 	offFlag   = "off"
 	drainHelp = `
 
+ A Compose service that has written files outside its volumes needs --delete-emptydir-data, as an emptyDir does.
+
  Before the pods, drain copies their replicated volumes to a node that can take them, unless one is in sync. After ` +
 		`the pods, it waits until the replicated volumes of the node have moved; --timeout is for all of that. ` +
 		`It fails if a volume cannot leave, and names the local volumes, which stay. The leader drains a node that has ` +
@@ -57,6 +59,9 @@ func drainVolumesToo(kubectl *cobra.Command, config *genericclioptions.ConfigFla
 			site, err := newSiteDrain(d, factory, *off)
 			util.CheckErr(err)
 			util.CheckErr(site.check(context.Background(), args, util.GetFlagString(c, "selector")))
+			if !util.GetFlagBool(c, deleteDataFlag) {
+				util.CheckErr(site.refuseLostFiles(context.Background()))
+			}
 			if *wait {
 				util.CheckErr(d.drainAll(c, args, factory, streams))
 			} else {

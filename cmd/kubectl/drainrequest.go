@@ -40,7 +40,7 @@ func newHandOver(d volumeDrain, c *cobra.Command) *handOver {
 	h := &handOver{volumeDrain: d, filter: kubedrain.Helper{
 		Client: d.client, Force: util.GetFlagBool(c, "force"), PodSelector: util.GetFlagString(c, "pod-selector"),
 		IgnoreAllDaemonSets: util.GetFlagBool(c, "ignore-daemonsets"),
-		DeleteEmptyDirData:  util.GetFlagBool(c, "delete-emptydir-data"),
+		DeleteEmptyDirData:  util.GetFlagBool(c, deleteDataFlag),
 	}}
 	h.request = drain.Request{Selector: h.filter.PodSelector, Delete: util.GetFlagBool(c, "disable-eviction")}
 	if grace := util.GetFlagInt(c, "grace-period"); grace >= 0 {

@@ -12,9 +12,9 @@ func volumesMoveCommand() *cobra.Command {
 		Args: cobra.RangeArgs(1, 2),
 		Long: `Moves the volume of a claim to another peer, with the pods that use it and their
 other replicated volumes. The data is copied while the pods run. Then they end,
-the last changes are sent, and they start there; nothing is lost. Ctrl-C calls
-the move off until a pod has ended: its successor may be on the other peer at
-once, and volumes follow their pods.` + byTheLeader + `
+the last changes are sent, and they start there. The volumes lose nothing, but
+files outside them do not move. Ctrl-C calls the move off until a pod has ended:
+its successor may be on the other peer at once, and volumes follow their pods.` + byTheLeader + `
 
 With --pool in place of a peer, the volume and its copies move to another pool of
 their peers. Its pods are restarted; those of a local volume wait while it is

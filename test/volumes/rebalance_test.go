@@ -120,6 +120,7 @@ until grep "bash ($$)" said; do kill -0 $!; sleep 0.2 3<&-; done; at h1; exec 3<
 	time.Sleep(10 * time.Second) // five times rebalance-after
 	labtest.Shows(t, c.Lab, 0, "h1", "rookery -n home get pods -o wide", " h2 ")
 	do(`rookery compose -p home exec -T app touch /note; rookery annotate pv --all rookery.io/moved-from-`)
+	do(`rookery drain h2 --ignore-daemonsets --force 2>&1 | grep 'are deleted, such as "/note"'; at h2`)
 	time.Sleep(10 * time.Second)
 	do(`rookery compose -p home exec -T app rm /note; at h1; bound`)
 	defer labtest.NoRetry(t)
