@@ -58,6 +58,8 @@ type Contents struct {
 	Unsaved []string
 	// Waiting are the claims that wait for retained data, which no backup has, as NAMESPACE/NAME.
 	Waiting []string
+	// Released are the claims whose folders are ordinary ones since `compose down`, as NAMESPACE/NAME.
+	Released []string
 	// OnShares are the claims whose files are on an NFS or SMB share, and so in no backup, as NAMESPACE/NAME.
 	OnShares []string
 	// HostPaths are the files of single machines that workloads use, sorted.

@@ -14,6 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup/internal/needs"
 	"github.com/rundigitalplatform/rookery/internal/host/nas"
 	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -105,6 +106,9 @@ func (c *Contents) addNeeds(key string, value []byte, each func(runtime.Object))
 	if claim, is := obj.(*v1.PersistentVolumeClaim); is {
 		if c.claims = append(c.claims, alias.Of(claim)); volume.AwaitsFormerData(claim) {
 			c.Waiting = append(c.Waiting, claim.Namespace+"/"+claim.Name)
+		}
+		if folder.StatusOf(claim).State == folder.Released {
+			c.Released = append(c.Released, claim.Namespace+"/"+claim.Name)
 		}
 		return c.budget.keep(len(value))
 	}

@@ -29,6 +29,8 @@ func (c *Contents) Gaps() (all []Gap) {
 	add(c.Aliases.AllIn("", c.Waiting), "the kept data that %s waits for", "Run `rookery volumes restore`, and save again", false)
 	add(c.Aliases.AllIn("", c.OnShares), "the files of %s, which are on a NAS", "Back them up there", false)
 	add(c.HostPaths, "the files in %s, which stay on their machines", "Back them up there, or make them live folders", false)
+	add(c.Aliases.AllIn("", c.Released), "changes to the folders %s since `compose down`",
+		"Back them up on their machine, or run `rookery compose up` and save again", true)
 	add(c.sourceDirs, "the directories %s, which Sources follow", "What they have applied is there", true)
 	if c.Images == nil {
 		return append(all, Gap{What: "images that were loaded or built, which the version that made it did not save",

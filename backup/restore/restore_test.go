@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -295,13 +296,15 @@ func TestAClaimWaitsForAnImportOnlyIfItHadNoFiles(t *testing.T) {
 	}
 }
 
-func TestAClaimThatWaitsForKeptDataIsAGap(t *testing.T) {
+func TestKeptDataAndReleasedFoldersAreGaps(t *testing.T) {
 	c, claim := saved(t, true), &v1.PersistentVolumeClaim{Kind: "PersistentVolumeClaim", APIVersion: "v1", Namespace: "blog", Name: "data"}
 	claim.Annotations = map[string]string{volume.FormerDataAnnotation: "id"}
+	folder.Status{State: folder.Released}.Set(claim)
 	var stored bytes.Buffer
 	must(t, protobuf.NewSerializer(scheme.Scheme, scheme.Scheme).Encode(claim, &stored))
 	must(t, c.add(registryPrefix+"persistentvolumeclaims/blog/data", stored.Bytes(), Options{}))
-	if gaps := fmt.Sprint(c.Gaps()); !strings.Contains(gaps, "the kept data that blog/data waits for") {
+	if gaps := fmt.Sprint(c.Gaps()); !strings.Contains(gaps, "the kept data that blog/data waits for") ||
+		!strings.Contains(gaps, "changes to the folders blog/data") {
 		t.Errorf("the gaps are %s", gaps)
 	}
 }

@@ -6,8 +6,11 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/internal/objects/alias/lookup"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -35,6 +38,13 @@ Pods keep running. The archive has the files as they were at one moment, or the 
 		}
 		ctx, stop := untilHangup(c.Context())
 		defer stop()
+		// A claim that cannot be read fails the export below.
+		if pvc, err := client.api.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, claim, metav1.GetOptions{}); err == nil {
+			if status := folder.StatusOf(pvc); status.State == folder.Released {
+				fmt.Fprintf(c.ErrOrStderr(), "Warning: these are the files as of `compose down`. Later changes are only in %q on %s.\n",
+					status.Path, cli.Printable(status.Peer))
+			}
+		}
 		export, err := client.transfer().Export(ctx, namespace, claim)
 		if err != nil {
 			return err
