@@ -20,11 +20,15 @@ func (v *Volumes) visitLocal(ctx context.Context, pv *v1.PersistentVolume, read 
 	defer done()
 	id, name := session.Of(ctx), volume.Name(pv)
 	unread := v.moments.Resume(id)
-	defer v.moments.Suspend(id, unread, func(m *plain.Moment) {
-		if err := m.Discard(); err != nil {
-			v.cfg.Log.Warn("could not delete a copy that a backup did not read", "volume", m.Name, "err", err)
+	defer func() {
+		if ctx.Err() == nil {
+			v.moments.Suspend(id, unread, v.discard)
+			return
 		}
-	})
+		for _, m := range unread { // the backup was interrupted
+			v.discard(m)
+		}
+	}()
 	if unread[name] == nil {
 		group := []*v1.PersistentVolume{pv}
 		if id != "" {
@@ -37,6 +41,12 @@ func (v *Volumes) visitLocal(ctx context.Context, pv *v1.PersistentVolume, read 
 	moment := unread[name]
 	delete(unread, name)
 	return errors.Join(moment.Visit(ctx, read), moment.Discard())
+}
+
+func (v *Volumes) discard(m *plain.Moment) {
+	if err := m.Discard(); err != nil {
+		v.cfg.Log.Warn("could not delete a copy that a backup did not read", "volume", m.Name, "err", err)
+	}
 }
 
 // capture adds one moment of those local volumes of group that have lacks.
