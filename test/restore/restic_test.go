@@ -31,10 +31,10 @@ func TestVolumesInRestic(t *testing.T) {
 		before = sums(t, l)
 		save := "rookery backup save " + saved + " --restic --key-file " + password
 		prints(t, l, save, 3, "Saved claim")
-		const nothingNew = `read: 0, new data: (\d+|[1-4]?\d(\.\d+)?Ki)B` // but for restic's metadata
-		prints(t, l, save, 3, nothingNew)
+		const nothingNew = `, new data: (\d+|[1-4]?\d(\.\d+)?Ki)B` // but for restic's metadata
+		prints(t, l, save, 3, "read: 0"+nothingNew)
 		moveAway(t, l, "shop/data-db-0")
-		prints(t, l, save, 3, nothingNew)
+		prints(t, l, save, 3, nothingNew) // the volume that has moved is read again
 
 		scheduled = schedule(t, l, saved, append(flags, "--backup-key-file", password))
 		prints(t, l, "rookery backup verify "+scheduled+" --key-file "+password+" --restic-password-file "+password,
