@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
+	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
 	"github.com/rundigitalplatform/rookery/published"
 )
 
@@ -132,7 +133,7 @@ func madeByAdd(source *delivery.Source) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: ownName(source), Labels: map[string]string{managedBy: manager}}
 }
 
-const managedBy, manager = "app.kubernetes.io/managed-by", "rookery-sync"
+const managedBy, manager = "app.kubernetes.io/managed-by", confinement.SourceManager
 
 func (c *Client) addAccount(ctx context.Context, source *delivery.Source) error {
 	meta, create := madeByAdd(source), metav1.CreateOptions{}

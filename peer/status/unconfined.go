@@ -44,11 +44,11 @@ func (c comparison) rootsIn(ns *corev1.Namespace) (people, reasons []string) {
 	}
 	shared := sync.OnceValue(func() []string { return c.waysOutOf(ns) })
 	judge := func(b *rbacv1.RoleBinding, rules confinement.Rules) {
-		if !rules.RunPods() || len(confinement.People(b)) == 0 {
+		if !rules.RunPods() || len(c.RBAC.Users(b)) == 0 {
 			return
 		}
 		if why := append(c.RBAC.Escapes(ns.Name, rules), shared()...); len(why) > 0 {
-			people, reasons = append(people, confinement.People(b)...), append(reasons, why...)
+			people, reasons = append(people, c.RBAC.Users(b)...), append(reasons, why...)
 		}
 	}
 	for _, b := range c.RBAC.RoleBindings {

@@ -47,7 +47,7 @@ func atSite(ctx context.Context, r request.Request, dir string, out io.Writer) e
 		if err == nil && !changed {
 			fmt.Fprintln(out, "its files change no object")
 		}
-		if err != nil && !exists {
+		if err != nil && !exists && len(r.VariablesFrom) == 0 {
 			return fmt.Errorf("%w\nThere is no source %s yet. Give variables with --var or --variables-from, and age keys with --secret age, after "+
 				"`rookery -n kube-system create secret generic age --from-file=sops.agekey=FILE`", err, r.Name)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -30,19 +29,8 @@ func (r RBAC) Delegated(namespace *corev1.Namespace) bool {
 	})
 }
 
-func isForPeople(b *rbacv1.RoleBinding) bool { return len(People(b)) > 0 }
-
-// People names the subjects of a binding that stand for people: users, groups, and the ServiceAccounts that were given
-// the role edit or admin in a namespace by hand.
-func People(b *rbacv1.RoleBinding) (all []string) {
-	byHand := b.RoleRef.Kind == "ClusterRole" && (b.RoleRef.Name == "edit" || b.RoleRef.Name == "admin") &&
-		b.Namespace != "" && b.Labels["app.kubernetes.io/managed-by"] == ""
-	for _, s := range b.Subjects {
-		if byHand || s.Kind != rbacv1.ServiceAccountKind && !strings.HasPrefix(s.Name, "system:serviceaccount") {
-			all = append(all, fmt.Sprintf("%s %q", strings.ToLower(s.Kind), s.Name))
-		}
-	}
-	return all
+func isForPeople(b *rbacv1.RoleBinding) bool {
+	return slices.ContainsFunc(b.Subjects, func(s rbacv1.Subject) bool { return isPerson(b, s) })
 }
 
 // route tells whether the rules let their holder decide where requests for a host go.
@@ -69,42 +57,4 @@ func AskDelegated(ctx context.Context, client kubernetes.Interface, name string)
 	}
 	r := RBAC{Roles: pointers.To(roles.Items), ClusterRoles: pointers.To(clusterRoles.Items), RoleBindings: pointers.To(bindings.Items)}
 	return r.Delegated(namespace), nil
-}
-
-// SharingCause marks admission's refusal to have users in a namespace that has a way to root.
-const SharingCause metav1.CauseType = "SharedWithPrivilegedWorkload"
-
-// RestoreManager is the field manager of a restore, which that refusal does not apply to.
-const RestoreManager = "rookery-restore"
-
-// UsersOf returns the [People] whom a RoleBinding lets run pods in a namespace, sorted.
-func (r RBAC) UsersOf(namespace string) (all []string) {
-	for _, b := range r.RoleBindings {
-		if b.Namespace == namespace && r.Rules(namespace, b.RoleRef).RunPods() {
-			all = append(all, People(b)...)
-		}
-	}
-	slices.Sort(all)
-	return all
-}
-
-// NamespacesWithUsers returns the namespaces that have [RBAC.UsersOf], sorted.
-func (r RBAC) NamespacesWithUsers() (all []string) {
-	for _, b := range r.RoleBindings {
-		if isForPeople(b) && r.Rules(b.Namespace, b.RoleRef).RunPods() {
-			all = append(all, b.Namespace)
-		}
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
-// With returns r with one more binding, which is a ClusterRoleBinding if it has no namespace.
-func (r RBAC) With(b *rbacv1.RoleBinding) RBAC {
-	if b.Namespace == "" {
-		r.ClusterRoleBindings = append(slices.Clip(r.ClusterRoleBindings), (*rbacv1.ClusterRoleBinding)(b))
-	} else {
-		r.RoleBindings = append(slices.Clip(r.RoleBindings), b)
-	}
-	return r
 }
