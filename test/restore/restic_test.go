@@ -32,7 +32,7 @@ func TestVolumesInRestic(t *testing.T) {
 		save := "rookery backup save " + saved + " --restic --key-file " + password
 		prints(t, l, save, 3, "Saved claim")
 		const nothingNew = `, new data: (\d+|[1-4]?\d(\.\d+)?Ki)B` // but for restic's metadata
-		prints(t, l, save, 3, "read: 0"+nothingNew)
+		prints(t, l, save, 2, "read: 0"+nothingNew)                // the copy of the local volume is read again
 		moveAway(t, l, "shop/data-db-0")
 		prints(t, l, save, 3, nothingNew) // the volume that has moved is read again
 
