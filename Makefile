@@ -8,7 +8,7 @@ export CGO_ENABLED := 0
 # grpcnotrace, gomailnotpl: a trace page and mail templates pull in text/template, which turns off dead-code
 # elimination (12 MB of binary). The others keep C libraries out of the Podman bindings.
 TAGS       := containers_image_openpgp,exclude_graphdriver_btrfs,exclude_graphdriver_devicemapper,remote,grpcnotrace,gomailnotpl
-# No program keeps what is for debuggers, so the compiler need not write it. internal/dev/bubble needs the linker's flag.
+# No program keeps what is for debuggers, so the compiler need not write it. internal/testing/bubble needs the linker's flag.
 export GOFLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-checklinkname=0 -tags=$(TAGS)
 # Compilers and linkers end before their memory matters. The daemon must not inherit it.
 GO         := GOGC=300 go
@@ -21,9 +21,9 @@ STAMP      := -s -w -X main.version=$(VERSION) -X helm.sh/helm/v4/internal/versi
 BENCH      ?= .
 PREFIX     ?= /usr/local
 # Where goroutines meet, tests run with the race detector; what else there is runs without. The longest come first.
-RACE       := ./node/... ./raftstore/... ./alert ./apiserver/internal/direct ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./internal/copies/mounts ./internal/copies/mirror ./internal/volume/journal/... ./peer/monitor ./runtime/...
+RACE       := ./node/... ./raftstore/... ./admin/alert ./control/apiserver/direct ./cluster/... ./volume/copies ./dnsserver ./internal/follow ./network/ingress ./network/ingress/acme ./network/ingress/relay ./volume/operation/runner ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./volume/mounts ./volume/journal/... ./admin/status/monitor ./runtime/...
 # The two that take longest come first.
-UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry ./test/sim/internal/...
+UNIT        = ./network ./control/apiserver $(filter-out $(shell go list $(RACE) ./network ./control/apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry ./test/repo ./test/sim/internal/...
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
 SHORT_LABS := compose faults e2e volumes livedin delivery engine pools blackout halfdead restore manual witness restarts baddays hidden families pressure problems release
@@ -73,21 +73,21 @@ PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard internal/d
 bin/.version: always
 	@mkdir -p $(@D) && cmp -s - $@ <<<'$(VERSION)' || echo '$(VERSION)' >$@
 
-bin/.inputs/cmd/rookery: $(PACKED) console/dist/index.html.gz
+bin/.inputs/cmd/rookery: $(PACKED) admin/console/dist/index.html.gz
 bin/rookery: bin/.inputs/cmd/rookery bin/.version
 	$(GO) build -ldflags '$(STAMP)' -o $@ ./cmd/rookery
 	ln -sf rookery bin/kubectl
 
 # The web console, from its TypeScript and the vendored libraries. This needs no Node.js.
-console/dist/index.html.gz: $(shell find console/src console/internal third_party/npm) console/tsconfig.json
-	$(GO) generate ./console
+admin/console/dist/index.html.gz: $(shell find admin/console/src admin/console/bundle third_party/npm) admin/console/tsconfig.json
+	$(GO) generate ./admin/console
 
-# Vendors the console's libraries anew: after a change of console/package.json, or of what console/src imports from them.
-npm: console/node_modules/.package-lock.json
-	cd console && $(GO) run ./internal/bundle -vendor
+# Vendors the console's libraries anew: after a change of admin/console/package.json, or of what admin/console/src imports from them.
+npm: admin/console/node_modules/.package-lock.json
+	cd admin/console && $(GO) run ./bundle -vendor
 
-console/node_modules/.package-lock.json: console/package-lock.json
-	cd console && npm ci --ignore-scripts
+admin/console/node_modules/.package-lock.json: admin/console/package-lock.json
+	cd admin/console && npm ci --ignore-scripts
 
 # kubectl is compiled apart, so that the daemon has none of its memory.
 cmd/rookery/kubectl/kubectl.zst: bin/.inputs/cmd/kubectl
@@ -134,12 +134,12 @@ cmd/rookery/internal/mount/mount.zst: bin/.inputs/cmd/mount
 	zstd -q -12 -f bin/.mount -o $@ && rm bin/.mount
 
 # And what verifies passkeys.
-cmd/rookery/internal/passkey/passkey.zst: bin/.inputs/cmd/internal/passkey
-	$(GO) build -ldflags '-s -w' -o bin/.passkey ./cmd/internal/passkey
+cmd/rookery/internal/passkey/passkey.zst: bin/.inputs/cmd/passkey
+	$(GO) build -ldflags '-s -w' -o bin/.passkey ./cmd/passkey
 	zstd -q -12 -f bin/.passkey -o $@ && rm bin/.passkey
 
-bin/lab: bin/.inputs/cmd/lab
-	$(GO) build -ldflags '-s -w' -o $@ ./cmd/lab
+bin/lab: bin/.inputs/test/lab/labcmd
+	$(GO) build -ldflags '-s -w' -o $@ ./test/lab/labcmd
 
 bin/hello.tar: bin/lab bin/.inputs/configs/samples/hello
 	$(GO) build -ldflags '-s -w' -o bin/hello ./configs/samples/hello
@@ -313,7 +313,7 @@ lab-test: build bin/gotestsum $(RELEASE) $(HELMS) $(GATEWAY) $(OPERATORS) $(DEVI
 	test/run.sh $(or $(TIER),labs)$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
 
 # The web console in Chromium. It takes two cores, so no other lab runs beside it. WALKS=logs runs the walks that match.
-console-test: build bin/gotestsum console/node_modules/.package-lock.json
+console-test: build bin/gotestsum admin/console/node_modules/.package-lock.json
 	ROOKERY_WALKS='$(WALKS)' FORMAT=standard-verbose test/run.sh console ./test/console -- $(SHORT) -count=1 -timeout 40m
 
 # The runtime's tests and the labs on newer systems: with -short on Debian 13, and those that lean most on Podman and systemd.
@@ -368,7 +368,7 @@ PAGES ?= 16k 4k
 vm-test: $(if $(RUN),,vm-btrfs-test)
 vm-btrfs-test: deps-go bin/vm-arm/done
 	for pages in $(PAGES); do GOARCH=arm64 go test -vet=off -short -v -count=$(TIMES) -timeout 0 $(RUN:%=-run='%') \
-	  -exec "$(CURDIR)/test/vm/arm-run.sh $(CURDIR)/bin/vm-arm $$pages" ./volume/btrfs || exit 1; done
+	  -exec "$(CURDIR)/test/vm/arm-run.sh $(CURDIR)/bin/vm-arm $$pages" ./volume/store/btrfs || exit 1; done
 
 bin/vm-arm/done: test/vm/arm-disk.sh test/vm/arm-init.sh
 	test/vm/arm-disk.sh bin/vm-arm
@@ -390,8 +390,8 @@ check-console: deps-go lint-console
 	@before=$$(sha256sum third_party/npm/*) && $(MAKE) -s npm && diff <(echo "$$before") <(sha256sum third_party/npm/*) || \
 	  { echo 'third_party/npm was not current: commit what `make npm` writes' >&2; exit 1; }
 
-lint-console: console/node_modules/.package-lock.json
-	cd console && node_modules/.bin/tsc && node_modules/.bin/eslint --max-warnings 0 .
+lint-console: admin/console/node_modules/.package-lock.json
+	cd admin/console && node_modules/.bin/tsc && node_modules/.bin/eslint --max-warnings 0 .
 
 .PHONY: check-go lint-console
 check: check-console check-go
@@ -409,7 +409,7 @@ check-go: deps-go
 	cd test/devices/dra && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	go run ./internal/dev/typecheck arm ./cmd/... # numbers of 32 bits
+	go run ./internal/testing/typecheck arm ./cmd/... # numbers of 32 bits
 # A finding fails; a database out of reach does not, but nobody shall take that for a pass.
 	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
 	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \
@@ -421,12 +421,12 @@ corpus: deps-go
 	@[ -d '$(CORPUS)' ] || { echo 'name a directory of Compose projects: make corpus CORPUS=DIR' >&2; exit 1; }
 	$(MAKE) bin/docker-compose
 	PATH='$(CURDIR)/bin':$$PATH ROOKERY_COMPOSE_CORPUS='$(abspath $(CORPUS))' \
-	  go test -vet=off -count=1 -timeout 0 -v -run TestCorpus ./compose/translate/conformance
+	  go test -vet=off -count=1 -timeout 0 -v -run TestCorpus ./apps/compose/translate/conformance
 
 # The API under random requests, then every fuzz target that there is, one after the other, each so long; make fuzz
 # FOR=1h goes on longer. What failed is printed with its seed, or kept in testdata.
 fuzz: deps-go
-	FUZZ_FOR=$(FOR) go test -vet=off -count=1 -timeout 0 -v -run TestFuzz ./apiserver/apifuzz
+	FUZZ_FOR=$(FOR) go test -vet=off -count=1 -timeout 0 -v -run TestFuzz ./control/apiserver/apifuzz
 	test/fuzz.sh $(FOR) .
 
 bench: deps-test build
@@ -434,7 +434,7 @@ bench: deps-test build
 	if grep -qE '$(BENCH)' <<<compose; then $(MAKE) bin/docker-compose bin/systems/debian13; fi
 	if grep -qE '$(BENCH)' <<<trouble; then $(MAKE) bin/systems/docker; fi
 	if grep -qE '$(BENCH)' <<<$$'trouble\ncutoff\nlossy\nbusy'; then $(MAKE) bin/systems/debian13; fi
-	if grep -qE '$(BENCH)' <<<console; then $(MAKE) console/node_modules/.package-lock.json; fi
+	if grep -qE '$(BENCH)' <<<console; then $(MAKE) admin/console/node_modules/.package-lock.json; fi
 	go run ./test/bench -bin bin -run '$(BENCH)'
 
 # Packages for Debian and its kin, for RPM systems, and plain archives, in bin/packages. ARCHS=amd64 makes those of one only.
@@ -457,4 +457,4 @@ bin/nfpm:
 	GOBIN=$(CURDIR)/bin go install $(NFPM)
 
 clean:
-	rm -rf bin $(PACKED) console/dist/*.gz console/node_modules
+	rm -rf bin $(PACKED) admin/console/dist/*.gz admin/console/node_modules

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
+	"github.com/rundigitalplatform/rookery/internal/tick"
 )
 
 // addressInterval is how often our own address is looked at: a system call, no packet.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/rundigitalplatform/rookery/internal/host/sockets"
-	"github.com/rundigitalplatform/rookery/internal/leaf/private"
+	"github.com/rundigitalplatform/rookery/internal/private"
 )
 
 // Advertiser finds the address by itself. The current address stays while the machine has it, so that a second

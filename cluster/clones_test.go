@@ -10,7 +10,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
-	"github.com/rundigitalplatform/rookery/test/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 )
 
 // copyOf is a machine that has not started, whose disk last ran at an address.

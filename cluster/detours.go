@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
+	"github.com/rundigitalplatform/rookery/internal/tick"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
-	"github.com/rundigitalplatform/rookery/internal/leaf/throttle"
+	"github.com/rundigitalplatform/rookery/internal/throttle"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

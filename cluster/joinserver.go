@@ -13,7 +13,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/internal/leaf/throttle"
+	"github.com/rundigitalplatform/rookery/internal/throttle"
 )
 
 // joinTimeout bounds one join on the server: two writes that need a quorum.

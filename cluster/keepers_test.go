@@ -19,9 +19,9 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
-	"github.com/rundigitalplatform/rookery/internal/dev/testport"
 	"github.com/rundigitalplatform/rookery/internal/host/sockets"
-	"github.com/rundigitalplatform/rookery/test/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/testport"
 )
 
 // machine is one peer's port, gossip and kept connections.

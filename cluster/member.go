@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/api/sitewire"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // State is what gossip knows of a peer.

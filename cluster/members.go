@@ -15,9 +15,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/rundigitalplatform/rookery/api/sitewire"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/internal/host/sockets"
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
 )
 
 // MembersConfig is what [Members] needs.

@@ -17,9 +17,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/testport"
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
-	"github.com/rundigitalplatform/rookery/test/poll"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/testport"
 )
 
 // gossiper is one Members that can be stopped and started.

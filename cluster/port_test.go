@@ -15,7 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
-	"github.com/rundigitalplatform/rookery/test/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 )
 
 // startPort runs a port on loopback until the test ends.

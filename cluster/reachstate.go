@@ -3,7 +3,7 @@ package cluster
 import (
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
 
 // reachState is what is known of whether another peer can dial this one. The zero value:

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
-	"github.com/rundigitalplatform/rookery/internal/dev/testport"
+	"github.com/rundigitalplatform/rookery/internal/testing/testport"
 )
 
 // A removed peer ends for good, but only on the word of a peer whose key it knows.

@@ -11,8 +11,8 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/private"
-	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/api/published"
+	"github.com/rundigitalplatform/rookery/internal/private"
 )
 
 // defaultRate is how many answers a second a client network gets by udp: far above what

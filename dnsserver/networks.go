@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/reach"
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/api/reach"
 )
 
 // Pods is what the server needs to answer this peer's pods as Docker's resolver does: each with the names on its own

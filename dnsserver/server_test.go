@@ -20,8 +20,8 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/testport"
-	"github.com/rundigitalplatform/rookery/test/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/testport"
 )
 
 // TestServe asks over real sockets: udp, truncation, tcp, stop.

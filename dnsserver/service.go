@@ -10,7 +10,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/reach"
+	"github.com/rundigitalplatform/rookery/api/reach"
 )
 
 // endpoint is an address behind a Service that may be told to clients.

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/rundigitalplatform/rookery/balance"
+	"github.com/rundigitalplatform/rookery/network/balance"
 )
 
 // barrier tells when the rules are those of all Services that were put. It sends a marker after them: a headless

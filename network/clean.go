@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
-	"github.com/rundigitalplatform/rookery/network/internal/lanlink"
+	"github.com/rundigitalplatform/rookery/network/clienttunnel"
+	"github.com/rundigitalplatform/rookery/network/lanlink"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
-	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
+	"github.com/rundigitalplatform/rookery/internal/tick"
+	"github.com/rundigitalplatform/rookery/network/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
 )
 

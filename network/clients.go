@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
+	"github.com/rundigitalplatform/rookery/network/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
 )
 

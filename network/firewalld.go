@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/nftables"
 
+	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/network/nft"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 // FirewalldOpens returns those of some single ports that firewalld has open to every client, in every active zone. A

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/api/published"
 )
 
 // zoneVerdict is what rules do with the first packet of a connection to a port, whoever sends it.

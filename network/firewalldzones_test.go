@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/api/published"
 )
 
 func TestWhichPortsFirewalldOpensToEverybody(t *testing.T) {

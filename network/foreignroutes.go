@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
+	"github.com/rundigitalplatform/rookery/network/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 

@@ -25,9 +25,9 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 	"github.com/rundigitalplatform/rookery/network"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // labs counts those that this process has made: their names differ.

@@ -10,7 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/network/internal/lanlink"
+	"github.com/rundigitalplatform/rookery/network/lanlink"
 )
 
 // The routing table of a pod on a LAN that has its default routes into the pod network, and the priority of its rules,

@@ -10,11 +10,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/network/hostports"
-	"github.com/rundigitalplatform/rookery/network/internal/lanlink"
+	"github.com/rundigitalplatform/rookery/network/lanlink"
 	"github.com/rundigitalplatform/rookery/network/overlay"
-	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // LANConfig is for the pods that have interfaces on LANs. Its functions must not block.

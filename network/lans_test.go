@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/fence"
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/node/fence"
 )
 
 // The LAN of these tests has the router h3, and the pod's address.

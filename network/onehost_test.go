@@ -10,8 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/network/services"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 // oneHost is what a daemon is told of the site's address and of the host that projects expect.

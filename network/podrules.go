@@ -10,8 +10,8 @@ import (
 
 	"sigs.k8s.io/knftables"
 
+	"github.com/rundigitalplatform/rookery/network/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/hostports"
-	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/network/refused"

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
+	"github.com/rundigitalplatform/rookery/network/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 )

@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
-	"github.com/rundigitalplatform/rookery/network/internal/probe"
+	"github.com/rundigitalplatform/rookery/internal/tick"
+	"github.com/rundigitalplatform/rookery/network/probe"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
+	"github.com/rundigitalplatform/rookery/internal/tick"
 	"github.com/rundigitalplatform/rookery/network/announce"
 )
 

@@ -33,13 +33,13 @@ import (
 	cachetesting "k8s.io/client-go/tools/cache/testing"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/balance"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
+	"github.com/rundigitalplatform/rookery/network/balance"
 	"github.com/rundigitalplatform/rookery/network/overlay/userwg"
 	"github.com/rundigitalplatform/rookery/network/policy"
 	"github.com/rundigitalplatform/rookery/network/services"
-	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // The test binary plays the other parts as well: what it is in a process of its

@@ -13,7 +13,7 @@ import (
 	resourcehelper "k8s.io/component-helpers/resource"
 	v1helper "k8s.io/kubernetes/pkg/apis/core/v1/helper"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/deviceclaims"
+	"github.com/rundigitalplatform/rookery/api/deviceclaims"
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/carried"
+	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 )

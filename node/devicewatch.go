@@ -12,11 +12,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/follow"
-	"github.com/rundigitalplatform/rookery/internal/placement/inventory"
+	"github.com/rundigitalplatform/rookery/internal/follow"
+	"github.com/rundigitalplatform/rookery/node/deviceplugin"
 	"github.com/rundigitalplatform/rookery/node/devices"
-	"github.com/rundigitalplatform/rookery/node/internal/deviceplugin"
-	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/node/placement"
+	"github.com/rundigitalplatform/rookery/node/placement/inventory"
 )
 
 const (

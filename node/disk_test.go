@@ -14,11 +14,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/rundigitalplatform/rookery/internal/host/system"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 	"github.com/rundigitalplatform/rookery/test/image"
-	"github.com/rundigitalplatform/rookery/test/poll"
 	"github.com/rundigitalplatform/rookery/test/registry"
 )
 

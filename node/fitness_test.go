@@ -10,7 +10,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/carried"
-	"github.com/rundigitalplatform/rookery/internal/objects/localfiles"
+	"github.com/rundigitalplatform/rookery/api/carried"
+	"github.com/rundigitalplatform/rookery/api/localfiles"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/node/stream"

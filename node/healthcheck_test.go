@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -13,8 +13,8 @@ import (
 	"k8s.io/kubernetes/pkg/credentialprovider/secrets"
 	"k8s.io/kubernetes/pkg/util/parsers"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/objects/carried"
+	"github.com/rundigitalplatform/rookery/api/carried"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

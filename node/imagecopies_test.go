@@ -18,7 +18,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/kubernetes/pkg/credentialprovider"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/memory"

@@ -11,7 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/component-base/metrics/legacyregistry"
 
-	"github.com/rundigitalplatform/rookery/node/exposition"
+	"github.com/rundigitalplatform/rookery/node/usage/exposition"
 )
 
 // kubelet adds what else a kubelet answers and people ask for, by

@@ -9,9 +9,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/node/spec"
-	"github.com/rundigitalplatform/rookery/podoptions"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 // LANs is a [Network] that can give pods interfaces on the machine's LANs. Package network has the contracts.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/thread"
+	"github.com/rundigitalplatform/rookery/internal/thread"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

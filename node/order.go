@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/plan"
-	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // StartOrder holds back a pod that starts again where it ran, as after a reboot or by an order, and so passes no scheduling gate.

@@ -14,9 +14,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/node/plan"
-	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

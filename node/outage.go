@@ -6,8 +6,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/plan"
-	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // A container that fails may have failed for want of another pod of its namespace, such as its database, if that one was

@@ -16,8 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	typedresource "k8s.io/client-go/kubernetes/typed/resource/v1"
 
-	"github.com/rundigitalplatform/rookery/node/internal/deviceplugin"
-	"github.com/rundigitalplatform/rookery/node/internal/dra"
+	"github.com/rundigitalplatform/rookery/node/deviceplugin"
+	"github.com/rundigitalplatform/rookery/node/dra"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

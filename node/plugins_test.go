@@ -14,7 +14,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/node/internal/deviceplugin/plugintest"
+	"github.com/rundigitalplatform/rookery/node/deviceplugin/plugintest"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -27,12 +27,12 @@ import (
 	"k8s.io/client-go/tools/remotecommand"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 	"github.com/rundigitalplatform/rookery/test/image"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // podmanConf lets Podman run where CAP_SYS_RESOURCE is missing and cgroups are hybrid.

@@ -8,7 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
 // The world's API checks nothing, like that of a peer which does not know the options.

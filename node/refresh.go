@@ -8,7 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )

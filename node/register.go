@@ -19,11 +19,11 @@ import (
 	coreinformers "k8s.io/client-go/informers/core/v1"
 	nodeutil "k8s.io/component-helpers/node/util"
 
-	"github.com/rundigitalplatform/rookery/fence"
-	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/internal/follow"
+	"github.com/rundigitalplatform/rookery/node/deviceplugin"
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/eviction"
-	"github.com/rundigitalplatform/rookery/node/internal/deviceplugin"
+	"github.com/rundigitalplatform/rookery/node/fence"
 	"github.com/rundigitalplatform/rookery/node/trial"
 	"github.com/rundigitalplatform/rookery/runtime"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
+	"github.com/rundigitalplatform/rookery/internal/tick"
 )
 
 // resolvConfEvery is how often the machine's resolv.conf is read: as often as the cluster DNS does.

@@ -10,7 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/node/internal/deviceplugin"
+	"github.com/rundigitalplatform/rookery/node/deviceplugin"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"

@@ -9,9 +9,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
-	"github.com/rundigitalplatform/rookery/node/internal/layers"
+	"github.com/rundigitalplatform/rookery/api/replica/keptlayers"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
+	"github.com/rundigitalplatform/rookery/node/layers"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/stream"
 	"github.com/rundigitalplatform/rookery/runtime"

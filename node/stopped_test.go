@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/rundigitalplatform/rookery/node/internal/layers"
+	"github.com/rundigitalplatform/rookery/node/layers"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
-	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/runtime"
 )

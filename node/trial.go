@@ -7,8 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/node/placement"
 	"github.com/rundigitalplatform/rookery/node/trial"
-	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

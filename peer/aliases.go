@@ -6,12 +6,12 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/backup/rebuild"
-	"github.com/rundigitalplatform/rookery/backup/schedule"
-	"github.com/rundigitalplatform/rookery/backup/take"
-	"github.com/rundigitalplatform/rookery/keyring"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup/rebuild"
+	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
+	"github.com/rundigitalplatform/rookery/admin/backup/take"
+	"github.com/rundigitalplatform/rookery/cluster/keyring"
 	"github.com/rundigitalplatform/rookery/peer/recovery"
 	"github.com/rundigitalplatform/rookery/peer/volumes"
 )

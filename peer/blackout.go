@@ -3,8 +3,8 @@ package peer
 import (
 	"context"
 
-	"github.com/rundigitalplatform/rookery/controller"
-	"github.com/rundigitalplatform/rookery/peer/internal/blackout"
+	"github.com/rundigitalplatform/rookery/control/controller"
+	"github.com/rundigitalplatform/rookery/peer/power/blackout"
 )
 
 // newBlackout makes what tells the start of the whole site from the failure of one machine.

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

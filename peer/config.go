@@ -8,22 +8,22 @@ import (
 	"os"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/alert/notify"
-	"github.com/rundigitalplatform/rookery/apiserver"
-	"github.com/rundigitalplatform/rookery/apiserver/authentication"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/alert/notify"
+	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/controller"
+	"github.com/rundigitalplatform/rookery/cluster/keyring"
+	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
+	"github.com/rundigitalplatform/rookery/control/apiserver/authentication"
+	"github.com/rundigitalplatform/rookery/control/controller"
 	"github.com/rundigitalplatform/rookery/dnsserver"
-	"github.com/rundigitalplatform/rookery/ingress"
-	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
-	"github.com/rundigitalplatform/rookery/keyring"
-	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/network"
+	"github.com/rundigitalplatform/rookery/network/ingress"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/images"
-	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
 
@@ -78,7 +78,7 @@ type Config struct {
 	SettlePool []string
 	// Mount returns the path of the program that serves the files of a mounted volume.
 	Mount func() (string, error)
-	// Passkey is where cmd/internal/passkey is. nil: passkeys are refused.
+	// Passkey is where cmd/passkey is. nil: passkeys are refused.
 	Passkey func() (path string, err error)
 	// Watchdog is the device that resets this machine if the guard fails too. "": there is none.
 	Watchdog string

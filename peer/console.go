@@ -3,19 +3,19 @@ package peer
 import (
 	"net/http"
 
-	"github.com/rundigitalplatform/rookery/internal/copies/mounts"
-	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/node"
-	"github.com/rundigitalplatform/rookery/peer/access"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/caller"
-	"github.com/rundigitalplatform/rookery/peer/internal/stopped"
-	"github.com/rundigitalplatform/rookery/peer/internal/switchoff"
-	"github.com/rundigitalplatform/rookery/peer/internal/users"
-	"github.com/rundigitalplatform/rookery/peer/maintenance"
-	"github.com/rundigitalplatform/rookery/peer/namespaced"
-	"github.com/rundigitalplatform/rookery/peer/sourceverbs"
-	"github.com/rundigitalplatform/rookery/peer/updates"
+	"github.com/rundigitalplatform/rookery/peer/power/switchoff"
+	"github.com/rundigitalplatform/rookery/peer/routes/access"
+	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/peer/routes/consoleapi"
+	"github.com/rundigitalplatform/rookery/peer/routes/consoleapi/maintenance"
+	"github.com/rundigitalplatform/rookery/peer/routes/consoleapi/namespaced"
+	"github.com/rundigitalplatform/rookery/peer/routes/consoleapi/sourceverbs"
+	"github.com/rundigitalplatform/rookery/peer/routes/consoleapi/stopped"
+	"github.com/rundigitalplatform/rookery/peer/routes/users"
+	"github.com/rundigitalplatform/rookery/volume/mounts"
 )
 
 // consoleRoutes answers the routes that the console needs beside the Kubernetes API, and leaves the rest to own.

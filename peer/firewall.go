@@ -7,10 +7,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/apiserver/admission"
+	"github.com/rundigitalplatform/rookery/api/published"
+	"github.com/rundigitalplatform/rookery/control/apiserver/admission"
 	"github.com/rundigitalplatform/rookery/dnsserver"
-	"github.com/rundigitalplatform/rookery/ingress"
-	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/network/ingress"
 )
 
 // ForClients are the ports at which others than peers reach this machine itself, as "80/tcp". ingress are those of

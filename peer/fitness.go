@@ -3,8 +3,8 @@ package peer
 import (
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/placement/successor"
-	"github.com/rundigitalplatform/rookery/peer/internal/abilities"
+	"github.com/rundigitalplatform/rookery/node/placement/successor"
+	"github.com/rundigitalplatform/rookery/peer/abilities"
 )
 
 // probed is this peer for the probes of its fitness, which begin before its machine's parts are made.

@@ -5,17 +5,17 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/backup/rehearsal"
+	"github.com/rundigitalplatform/rookery/admin/bundle/trust"
+	"github.com/rundigitalplatform/rookery/admin/console"
 	"github.com/rundigitalplatform/rookery/cluster"
-	"github.com/rundigitalplatform/rookery/console"
-	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
-	"github.com/rundigitalplatform/rookery/keyring"
-	"github.com/rundigitalplatform/rookery/machines/bundle/trust"
-	"github.com/rundigitalplatform/rookery/peer/access"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/bundles"
-	"github.com/rundigitalplatform/rookery/peer/front"
+	"github.com/rundigitalplatform/rookery/cluster/keyring"
+	"github.com/rundigitalplatform/rookery/peer/docker"
 	"github.com/rundigitalplatform/rookery/peer/images"
-	"github.com/rundigitalplatform/rookery/peer/internal/docker"
+	"github.com/rundigitalplatform/rookery/peer/routes/access"
+	"github.com/rundigitalplatform/rookery/peer/routes/bundles"
+	"github.com/rundigitalplatform/rookery/peer/routes/front"
 )
 
 // composeFront makes the HTTP server, Docker's API and the kubelet's port.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/blobstore"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/internal/blobstore"
 )
 
 func TestAPartThatEndsTakesTheRestDown(t *testing.T) {

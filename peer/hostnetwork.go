@@ -3,10 +3,10 @@ package peer
 import (
 	"context"
 
+	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/listening"
-	"github.com/rundigitalplatform/rookery/peer/internal/hostnetwork"
-	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/peer/hostnetwork"
 )
 
 // newHostNetwork makes this peer's part in the one host that Compose projects expect.

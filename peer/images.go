@@ -8,10 +8,10 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/dynamic"
 
+	"github.com/rundigitalplatform/rookery/apps/imageupdate"
 	"github.com/rundigitalplatform/rookery/node/images/exchange"
 	"github.com/rundigitalplatform/rookery/peer/images"
-	"github.com/rundigitalplatform/rookery/peer/imageupdate"
-	"github.com/rundigitalplatform/rookery/peer/site"
+	"github.com/rundigitalplatform/rookery/peer/routes/site"
 )
 
 // siteOf answers for the machines and images of all peers.

@@ -9,11 +9,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/node"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // onLANs is a [PodNetwork] whose pods can have interfaces on the machine's LANs, as those of Linux can.

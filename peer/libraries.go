@@ -10,7 +10,7 @@ import (
 	"k8s.io/kubernetes/pkg/capabilities"
 	"k8s.io/kubernetes/pkg/features"
 
-	"github.com/rundigitalplatform/rookery/controller"
+	"github.com/rundigitalplatform/rookery/control/controller"
 )
 
 // SetUpLibraries sets what Kubernetes' packages keep for a whole process. It is called once, before [New].

@@ -7,10 +7,8 @@ import (
 	"k8s.io/component-base/metrics/legacyregistry"
 	"sigs.k8s.io/knftables"
 
+	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/dnsserver"
-	"github.com/rundigitalplatform/rookery/fence"
-	"github.com/rundigitalplatform/rookery/internal/compose/folders"
-	"github.com/rundigitalplatform/rookery/internal/copies/mounts"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness/disk"
 	"github.com/rundigitalplatform/rookery/internal/host/sockets"
@@ -19,9 +17,11 @@ import (
 	"github.com/rundigitalplatform/rookery/network/metered"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/node"
-	"github.com/rundigitalplatform/rookery/peer/check"
-	"github.com/rundigitalplatform/rookery/peer/logind"
+	"github.com/rundigitalplatform/rookery/node/fence"
+	"github.com/rundigitalplatform/rookery/peer/power/logind"
 	"github.com/rundigitalplatform/rookery/peer/volumes"
+	"github.com/rundigitalplatform/rookery/volume/folders"
+	"github.com/rundigitalplatform/rookery/volume/mounts"
 )
 
 // linux is the machine that this program runs on.

@@ -8,13 +8,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/rundigitalplatform/rookery/admin/status/monitor"
 	"github.com/rundigitalplatform/rookery/dnsserver"
-	"github.com/rundigitalplatform/rookery/ingress"
+	"github.com/rundigitalplatform/rookery/network/ingress"
 	"github.com/rundigitalplatform/rookery/network/metered"
 	"github.com/rundigitalplatform/rookery/network/policy"
 	"github.com/rundigitalplatform/rookery/network/refused"
 	"github.com/rundigitalplatform/rookery/peer/metrics"
-	"github.com/rundigitalplatform/rookery/peer/monitor"
 )
 
 // TestMetricsAreDocumented: docs/reference/metrics.md lists what /metrics has, no more and no less.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 
-	"github.com/rundigitalplatform/rookery/backup/schedule"
-	"github.com/rundigitalplatform/rookery/internal/operation"
-	"github.com/rundigitalplatform/rookery/internal/operation/runner"
-	"github.com/rundigitalplatform/rookery/peer/caller"
-	"github.com/rundigitalplatform/rookery/peer/storage"
+	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
+	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/peer/routes/storage"
+	"github.com/rundigitalplatform/rookery/volume/operation"
+	"github.com/rundigitalplatform/rookery/volume/operation/runner"
 )
 
 // operations are the site's stored operations, as this peer accepts and runs them.

@@ -17,9 +17,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/admin/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
 )
 
 // Peer is one running peer.

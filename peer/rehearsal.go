@@ -4,10 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/gossipkey"
-	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
-	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
 // readRehearsal finds out whether this peer is a rehearsal of a restore. It comes before all other parts, and the

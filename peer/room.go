@@ -1,6 +1,6 @@
 package peer
 
-import "github.com/rundigitalplatform/rookery/peer/admin"
+import "github.com/rundigitalplatform/rookery/admin/adminapi"
 
 // roomProblems are the disks of this peer that have little room left.
 func roomProblems(p *Peer) func() []admin.Problem {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/peer/roster"
 )
 

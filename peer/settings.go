@@ -9,11 +9,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/internal/sitesettings"
-	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/published"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
+	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
+	"github.com/rundigitalplatform/rookery/peer/sitesettings"
 )
 
 // newSettings makes what applies the settings that are stored in the cluster; nil: the program takes none.

@@ -4,11 +4,11 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/rundigitalplatform/rookery/apiserver/admission"
-	"github.com/rundigitalplatform/rookery/ingress"
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
+	"github.com/rundigitalplatform/rookery/control/apiserver/admission"
+	"github.com/rundigitalplatform/rookery/network/ingress"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
-	"github.com/rundigitalplatform/rookery/peer/internal/siteaddress"
+	"github.com/rundigitalplatform/rookery/peer/siteaddress"
 )
 
 // newSiteAddress makes this peer's part in the site's address. One without the setting still learns the others'.

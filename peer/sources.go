@@ -11,13 +11,13 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
-	"github.com/rundigitalplatform/rookery/delivery/errand"
-	"github.com/rundigitalplatform/rookery/delivery/supervise"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/status"
+	"github.com/rundigitalplatform/rookery/apps/delivery/errand"
+	"github.com/rundigitalplatform/rookery/apps/delivery/supervise"
 	"github.com/rundigitalplatform/rookery/node"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/caller"
-	"github.com/rundigitalplatform/rookery/peer/errands"
-	"github.com/rundigitalplatform/rookery/peer/status"
+	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/peer/routes/errands"
 )
 
 // newSupervisor makes what follows Sources.

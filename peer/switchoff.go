@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/rundigitalplatform/rookery/cluster"
-	"github.com/rundigitalplatform/rookery/peer/internal/switchoff"
+	"github.com/rundigitalplatform/rookery/peer/power/switchoff"
 	"github.com/rundigitalplatform/rookery/raftstore/wake"
 )
 

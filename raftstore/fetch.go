@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/internal/durable"
 )
 
 // A peer whose files are damaged, or that has none, fetches the state from the leader. It may have forgotten votes and entries

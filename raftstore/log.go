@@ -11,7 +11,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/internal/durable"
 )
 
 // logDB is the file of the log, Raft's term and vote, and our marks. Unlike the database in it, it can be written anew while

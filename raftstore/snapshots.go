@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/internal/durable"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
+	"github.com/rundigitalplatform/rookery/internal/tick"
 )
 
 const (

@@ -1,6 +1,6 @@
 package runtime
 
-import "github.com/rundigitalplatform/rookery/internal/leaf/thread"
+import "github.com/rundigitalplatform/rookery/internal/thread"
 
 // WithNetwork calls do with a PID whose /proc/PID/ns/net is the running sandbox's network namespace. The PID may be
 // that of a thread which ends when do returns.

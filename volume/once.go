@@ -9,9 +9,9 @@ import (
 	"k8s.io/component-helpers/storage/ephemeral"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/host/nas"
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/claimref"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/volume/nas"
 )
 
 const (

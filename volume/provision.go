@@ -12,10 +12,10 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/duration"
-	"github.com/rundigitalplatform/rookery/internal/host/nas"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/internal/duration"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+	"github.com/rundigitalplatform/rookery/volume/nas"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster/rotation"
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 const (

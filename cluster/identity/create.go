@@ -16,7 +16,7 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/internal/durable"
 )
 
 // Options are what a new cluster's first peer is made with.

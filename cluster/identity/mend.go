@@ -4,7 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 
-	"github.com/rundigitalplatform/rookery/spare"
+	"github.com/rundigitalplatform/rookery/cluster/spare"
 )
 
 // spareIn has a copy of each file of the identity in a data directory.

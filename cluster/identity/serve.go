@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/dialled"
+	"github.com/rundigitalplatform/rookery/internal/dialled"
 )
 
 // maxAddresses bounds the addresses of a certificate. A machine has few; beyond

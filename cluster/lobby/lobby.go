@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/throttle"
+	"github.com/rundigitalplatform/rookery/internal/throttle"
 )
 
 // seat is what a connection counts as before it has sent anything, in bytes: a goroutine or two, and their buffers.

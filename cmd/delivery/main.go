@@ -12,16 +12,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/apps/delivery/perform"
+	"github.com/rundigitalplatform/rookery/apps/delivery/run"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd"
-	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/helmcmd"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/jail"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/synccmd"
+	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cmdline"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/delivery/perform"
-	"github.com/rundigitalplatform/rookery/delivery/run"
+	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
 )
 
 func main() {

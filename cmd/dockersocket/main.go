@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/compose/dockerapi"
+	"github.com/rundigitalplatform/rookery/apps/dockerapi"
 )
 
 func main() {

@@ -1,4 +1,4 @@
-// Command filetools runs in a container for `rookery compose cp` (internal/volume/filetools). rookery carries it.
+// Command filetools runs in a container for `rookery compose cp` (volume/files/filetools). rookery carries it.
 package main
 
 import (
@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/rundigitalplatform/rookery/internal/volume/filetools"
+	"github.com/rundigitalplatform/rookery/volume/files/filetools"
 )
 
 func main() {

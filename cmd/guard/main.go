@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/node/fence"
 )
 
 func main() {

@@ -20,7 +20,7 @@ import (
 	draincmd "k8s.io/kubectl/pkg/cmd/drain"
 	"k8s.io/kubectl/pkg/cmd/util"
 
-	"github.com/rundigitalplatform/rookery/drain"
+	"github.com/rundigitalplatform/rookery/control/drain"
 )
 
 const (

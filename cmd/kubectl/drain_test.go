@@ -21,9 +21,9 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/kubectl/pkg/scheme"
 
-	"github.com/rundigitalplatform/rookery/drain"
-	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/control/drain"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/operation"
 )
 
 // drainSite is a drain of h1, which has the replicated volume of claim shop/data. h2 can take it.

@@ -7,8 +7,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/drain"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/control/drain"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 const deleteDataFlag = "delete-emptydir-data"

@@ -14,10 +14,10 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/kubectl/pkg/cmd/util"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
-	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // startPatience is how long --off waits for pods to start. One that never will must not hold it up for good.

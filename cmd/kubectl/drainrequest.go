@@ -19,12 +19,12 @@ import (
 	"k8s.io/kubectl/pkg/cmd/util"
 	kubedrain "k8s.io/kubectl/pkg/drain"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/drain"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
-	"github.com/rundigitalplatform/rookery/internal/operation"
-	"github.com/rundigitalplatform/rookery/internal/volume/claims"
+	"github.com/rundigitalplatform/rookery/control/drain"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/operation"
+	"github.com/rundigitalplatform/rookery/volume/operation/claims"
 )
 
 // handOver has the leader evict the pods of nodes with replicated volumes. The leader locks these and copies them first,

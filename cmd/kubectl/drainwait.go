@@ -15,8 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/drain"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/control/drain"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

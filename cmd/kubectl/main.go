@@ -21,10 +21,10 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/cmdline"
 	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
+	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
 	_ "github.com/rundigitalplatform/rookery/cmd/internal/headroom"
 	"github.com/rundigitalplatform/rookery/cmd/kubectl/compose"
 	_ "github.com/rundigitalplatform/rookery/cmd/kubectl/english"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
 )
 
 func main() {

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli/clitest"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli/clitest"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
 )
 

@@ -22,7 +22,7 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 	"k8s.io/kubectl/pkg/cmd/util"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/yamllimit"
+	"github.com/rundigitalplatform/rookery/internal/yamllimit"
 )
 
 // checkManifests has c and every command below it look at the manifests of -f first. One of which kubectl would drop

@@ -14,9 +14,9 @@ import (
 	"k8s.io/kubectl/pkg/scheme"
 	"k8s.io/kubectl/pkg/util/completion"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/leaf/suggest"
-	"github.com/rundigitalplatform/rookery/rollout/steer"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/control/rollout/steer"
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 )
 
 const updateExamples = `

@@ -19,7 +19,7 @@ import (
 	"k8s.io/kubectl/pkg/cmd"
 	"k8s.io/kubectl/pkg/cmd/util"
 
-	"github.com/rundigitalplatform/rookery/rollout"
+	"github.com/rundigitalplatform/rookery/control/rollout"
 )
 
 func TestHelpHasTheVerbsOfUpdates(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"k8s.io/kubectl/pkg/cmd/util"
 	"k8s.io/kubectl/pkg/polymorphichelpers"
 
-	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/control/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // blockedViewer has status fail for an update that was taken back for lack of a checkpoint. kubectl would report the

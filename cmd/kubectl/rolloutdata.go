@@ -16,8 +16,8 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 	"k8s.io/kubectl/pkg/cmd/util"
 
-	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/checkpoint/undo"
+	"github.com/rundigitalplatform/rookery/control/checkpoint"
+	"github.com/rundigitalplatform/rookery/control/checkpoint/undo"
 )
 
 const withDataHelp = `

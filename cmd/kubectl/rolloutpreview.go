@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/checkpoint/undo"
+	"github.com/rundigitalplatform/rookery/control/checkpoint"
+	"github.com/rundigitalplatform/rookery/control/checkpoint/undo"
 )
 
 // preview says what an undo to a Checkpoint does, or fails if the old version could not run afterwards.

@@ -13,8 +13,8 @@ import (
 	"k8s.io/kubectl/pkg/cmd/util"
 	"k8s.io/kubectl/pkg/polymorphichelpers"
 
-	"github.com/rundigitalplatform/rookery/rollout"
-	"github.com/rundigitalplatform/rookery/rollout/steer"
+	"github.com/rundigitalplatform/rookery/control/rollout"
+	"github.com/rundigitalplatform/rookery/control/rollout/steer"
 )
 
 const undoHelp = `

@@ -14,7 +14,7 @@ import (
 	"k8s.io/kubectl/pkg/cmd/util"
 	"k8s.io/kubectl/pkg/scheme"
 
-	"github.com/rundigitalplatform/rookery/rollout/steer"
+	"github.com/rundigitalplatform/rookery/control/rollout/steer"
 )
 
 // fieldManager is kubectl's own for rollout.

@@ -21,8 +21,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubectl/pkg/cmd/util"
 
-	"github.com/rundigitalplatform/rookery/rollout"
-	"github.com/rundigitalplatform/rookery/rollout/steer"
+	"github.com/rundigitalplatform/rookery/control/rollout"
+	"github.com/rundigitalplatform/rookery/control/rollout/steer"
 )
 
 func watchCommand(config *genericclioptions.ConfigFlags, streams genericiooptions.IOStreams) *cobra.Command {

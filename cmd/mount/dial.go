@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
-	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
+	"github.com/rundigitalplatform/rookery/volume/fuse/remotefs"
+	"github.com/rundigitalplatform/rookery/volume/mounts/mountwire"
 )
 
 // step bounds each step of a connection, so that there is time to try another peer.

@@ -4,8 +4,8 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/cmd/mount/internal/mirror"
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
+	"github.com/rundigitalplatform/rookery/volume/fuse/dirsync"
 )
 
 func TestDifference(t *testing.T) {

@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
-	"github.com/rundigitalplatform/rookery/internal/host/bindmount"
-	"github.com/rundigitalplatform/rookery/internal/leaf/seal"
-	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/seal"
+	"github.com/rundigitalplatform/rookery/volume/bindmount"
+	"github.com/rundigitalplatform/rookery/volume/fuse/remotefs"
+	"github.com/rundigitalplatform/rookery/volume/mounts/mountwire"
 )
 
 // keeper has the mounts of a machine's live folders. It outlives the daemon that has started it.

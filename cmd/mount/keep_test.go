@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
-	"github.com/rundigitalplatform/rookery/internal/leaf/seal"
-	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/seal"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
+	"github.com/rundigitalplatform/rookery/volume/fuse/remotefs"
+	"github.com/rundigitalplatform/rookery/volume/mounts/mountwire"
 )
 
 func TestMain(m *testing.M) {

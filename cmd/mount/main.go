@@ -32,11 +32,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/cmd/mount/internal/journalfs"
-	"github.com/rundigitalplatform/rookery/cmd/mount/internal/mirror"
-	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
-	"github.com/rundigitalplatform/rookery/internal/volume/overlay"
-	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
+	"github.com/rundigitalplatform/rookery/volume/fuse/dirsync"
+	"github.com/rundigitalplatform/rookery/volume/fuse/journalfs"
+	"github.com/rundigitalplatform/rookery/volume/fuse/overlay"
+	"github.com/rundigitalplatform/rookery/volume/fuse/remotefs"
+	"github.com/rundigitalplatform/rookery/volume/mounts/mountwire"
 )
 
 func main() {

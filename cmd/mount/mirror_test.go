@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/cmd/mount/internal/mirror"
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
-	"github.com/rundigitalplatform/rookery/volume/beneath"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
+	"github.com/rundigitalplatform/rookery/volume/fuse/dirsync"
 )
 
 func open(t *testing.T, dir string) *os.File {

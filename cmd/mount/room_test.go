@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/cmd/mount/internal/mirror"
-	"github.com/rundigitalplatform/rookery/internal/dev/deepdir"
-	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/testing/deepdir"
+	"github.com/rundigitalplatform/rookery/volume/fuse/dirsync"
+	"github.com/rundigitalplatform/rookery/volume/mounts/mountwire"
 )
 
 // shell runs a script in a directory, and returns the words that it prints.

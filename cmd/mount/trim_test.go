@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/cmd/mount/internal/mirror"
+	"github.com/rundigitalplatform/rookery/volume/fuse/dirsync"
 )
 
 func TestTrim(t *testing.T) {

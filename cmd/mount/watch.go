@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/host/bindmount"
+	"github.com/rundigitalplatform/rookery/volume/bindmount"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/rundigitalplatform/rookery/ingress/acme/dns01"
+	"github.com/rundigitalplatform/rookery/network/ingress/acme/dns01"
 )
 
 // acmeDNSConfig is what is set about ACME's challenge dns-01.

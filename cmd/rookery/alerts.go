@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/alert"
-	"github.com/rundigitalplatform/rookery/alert/notify"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/alert"
+	"github.com/rundigitalplatform/rookery/admin/alert/notify"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 const noAlerts = "no receiver is set. Write the settings as docs/guides/alerts.md shows, then: " +

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/alert"
+	"github.com/rundigitalplatform/rookery/admin/alert"
 )
 
 func TestAlertsTestFailsUnlessEveryReceiverTookIt(t *testing.T) {

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias/lookup"
+	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/api/alias/lookup"
 )
 
 // askAliases is [lookup.Aliases] for an answer of a peer that has only keys (NAMESPACE/NAME). It needs no cluster.

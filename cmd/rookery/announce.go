@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/controller"
+	"github.com/rundigitalplatform/rookery/control/controller"
 )
 
 // balancerAddresses are the LAN's addresses that Services of type LoadBalancer may have.

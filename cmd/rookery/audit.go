@@ -10,12 +10,12 @@ import (
 	"k8s.io/apiserver/pkg/audit/policy"
 	auditlog "k8s.io/apiserver/plugin/pkg/audit/log"
 
-	"github.com/rundigitalplatform/rookery/apiserver"
-	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
 )
 
 // auditChanges is the policy without --audit-policy: who changes something, and who gets Secrets, credentials or what
-// is in pods and volumes, but no contents. Of /rookery/v1 it is asked only about such requests (package peer/access).
+// is in pods and volumes, but no contents. Of /rookery/v1 it is asked only about such requests (package peer/routes/access).
 const auditChanges = `
 apiVersion: audit.k8s.io/v1
 kind: Policy

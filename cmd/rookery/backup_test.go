@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/backup/backuptest"
-	"github.com/rundigitalplatform/rookery/backup/restore"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/backup/backuptest"
+	"github.com/rundigitalplatform/rookery/admin/backup/restore"
 )
 
 // runDataVerb runs a command, and returns its standard output.

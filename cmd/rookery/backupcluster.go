@@ -15,14 +15,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/backup/rebuild"
-	"github.com/rundigitalplatform/rookery/backup/restore"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
-	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup/rebuild"
+	"github.com/rundigitalplatform/rookery/admin/backup/rehearsal"
+	"github.com/rundigitalplatform/rookery/admin/backup/restore"
+	"github.com/rundigitalplatform/rookery/cluster/keyring"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
-	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backup/restore"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/backup/restore"
 )
 
 // tellNewerKept says which claims of a restore have kept data that is newer than the backup, or that this cannot be

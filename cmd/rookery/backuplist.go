@@ -14,12 +14,12 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/backup/save"
-	"github.com/rundigitalplatform/rookery/blobstore"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup/save"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/blobstore"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 // listedBackup is a row of `backup list`.

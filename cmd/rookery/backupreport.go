@@ -1,8 +1,8 @@
 package main
 
 import (
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/backup/restore"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup/restore"
 )
 
 // backupReport is what save, inspect and verify print as JSON or YAML. It has nothing secret.

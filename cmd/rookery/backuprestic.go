@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/backup/rebuild"
-	"github.com/rundigitalplatform/rookery/backup/restic"
-	"github.com/rundigitalplatform/rookery/keyring"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup/rebuild"
+	"github.com/rundigitalplatform/rookery/admin/backup/restic"
+	"github.com/rundigitalplatform/rookery/cluster/keyring"
 )
 
 // restic checks the settings of the repository.

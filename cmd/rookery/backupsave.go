@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/backup/save"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup/save"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/peer"
-	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
 // saveOptions are the flags of `backup save`.

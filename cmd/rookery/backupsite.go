@@ -16,16 +16,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/backup/restore"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup/rehearsal"
+	"github.com/rundigitalplatform/rookery/admin/backup/restore"
+	"github.com/rundigitalplatform/rookery/admin/backup/wholesite"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
-	"github.com/rundigitalplatform/rookery/durable"
-	"github.com/rundigitalplatform/rookery/internal/backup/rehearsal"
-	"github.com/rundigitalplatform/rookery/internal/backup/wholesite"
-	"github.com/rundigitalplatform/rookery/keyring"
-	"github.com/rundigitalplatform/rookery/peer/bundles"
+	"github.com/rundigitalplatform/rookery/cluster/keyring"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
+	"github.com/rundigitalplatform/rookery/internal/durable"
+	"github.com/rundigitalplatform/rookery/peer/routes/bundles"
 )
 
 // restoredFrom is a file in the data directory that names the backup from which this peer was made, so that a restore

@@ -10,11 +10,11 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/rundigitalplatform/rookery/admin/machines"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
-	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
-	"github.com/rundigitalplatform/rookery/machines"
+	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 )
 
 // foundedMark is there from before a new cluster's identity is made until its

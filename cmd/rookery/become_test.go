@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/admin/machines"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/machines"
 )
 
 func TestAMachineThatIsBeingAddedFoundsNoCluster(t *testing.T) {

@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/machines"
-	"github.com/rundigitalplatform/rookery/machines/bundle"
-	"github.com/rundigitalplatform/rookery/machines/bundle/registry"
+	"github.com/rundigitalplatform/rookery/admin/bundle"
+	"github.com/rundigitalplatform/rookery/admin/bundle/registry"
+	"github.com/rundigitalplatform/rookery/admin/machines"
+	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
 

@@ -13,13 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/machines/bundle"
-	"github.com/rundigitalplatform/rookery/machines/bundle/apply"
-	"github.com/rundigitalplatform/rookery/machines/bundle/trust"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/bundles"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/bundle"
+	"github.com/rundigitalplatform/rookery/admin/bundle/apply"
+	"github.com/rundigitalplatform/rookery/admin/bundle/trust"
+	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/peer/routes/bundles"
 )
 
 // applyOptions are the flags of `rookery bundle apply`.

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
-	"github.com/rundigitalplatform/rookery/machines"
-	"github.com/rundigitalplatform/rookery/machines/bundle"
-	"github.com/rundigitalplatform/rookery/machines/bundle/apply"
+	"github.com/rundigitalplatform/rookery/admin/bundle"
+	"github.com/rundigitalplatform/rookery/admin/bundle/apply"
+	"github.com/rundigitalplatform/rookery/admin/machines"
+	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
 )
 
 // bundleFiles hands what a bundle has for the API to the programs that rookery carries.

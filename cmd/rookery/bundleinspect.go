@@ -11,8 +11,8 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/machines/bundle"
+	"github.com/rundigitalplatform/rookery/admin/bundle"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 func bundleInspectCommand() *cobra.Command {

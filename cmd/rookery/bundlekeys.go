@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/rundigitalplatform/rookery/admin/bundle"
+	"github.com/rundigitalplatform/rookery/admin/bundle/trust"
+	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/machines/bundle"
-	"github.com/rundigitalplatform/rookery/machines/bundle/trust"
-	"github.com/rundigitalplatform/rookery/machines/selfupdate"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 func bundleKeygenCommand() *cobra.Command {

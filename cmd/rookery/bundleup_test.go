@@ -13,9 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/rundigitalplatform/rookery/machines/bundle"
-	"github.com/rundigitalplatform/rookery/machines/bundle/apply"
-	"github.com/rundigitalplatform/rookery/machines/selfupdate"
+	"github.com/rundigitalplatform/rookery/admin/bundle"
+	"github.com/rundigitalplatform/rookery/admin/bundle/apply"
+	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
 )
 
 func TestAMachineWithAKeyInstallsNoUnsignedBundle(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/peer/check"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 func checkCommand() *cobra.Command {

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/network/announce"
-	"github.com/rundigitalplatform/rookery/peer/check"
 )
 
 // addressConflicts finds other devices that have one of the machine's addresses. It asks for all of them, because the

@@ -12,13 +12,13 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/check"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	carried "github.com/rundigitalplatform/rookery/cmd/rookery/trial"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/node/trial"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/check"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

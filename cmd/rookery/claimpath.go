@@ -15,12 +15,12 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/compose/projectdir"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/api/claimref"
+	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/folder"
+	"github.com/rundigitalplatform/rookery/apps/compose/projectdir"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 // path resolves a path of this machine. A tenant can have a claim state any path, so the project is never taken from

@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/api/folder"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/volume/btrfs"
+	"github.com/rundigitalplatform/rookery/volume/store/btrfs"
 )
 
 // settlePoolVerb is run with the directory of a pool when the daemon has been killed.

@@ -9,10 +9,10 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
-	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
 )
 
 const composeVerb = "compose"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
-	"github.com/rundigitalplatform/rookery/machines/selfupdate"
-	"github.com/rundigitalplatform/rookery/peer/check"
+	"github.com/rundigitalplatform/rookery/admin/check"
+	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
+	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
 )
 
 // nextStart is how the daemon would start again. Its file may have been edited since the last time.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/peer/check"
 )
 
 // doubts are settings that have no effect, or probably not the one that was meant. They stop nothing: `check` warns of

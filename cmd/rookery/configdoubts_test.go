@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/peer/check"
 )
 
 func TestDoubts(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/text/encoding/unicode"
 
-	"github.com/rundigitalplatform/rookery/peer/check"
+	"github.com/rundigitalplatform/rookery/admin/check"
 )
 
 // configOf reads a configuration file with this text, as `up` does.

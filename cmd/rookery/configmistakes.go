@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/peer/check"
+	"github.com/rundigitalplatform/rookery/admin/check"
 )
 
 const whatConfiguration = "configuration"

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/rundigitalplatform/rookery/alert/notify"
-	"github.com/rundigitalplatform/rookery/backup/restic"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
-	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
+	"github.com/rundigitalplatform/rookery/admin/alert/notify"
+	"github.com/rundigitalplatform/rookery/admin/backup/restic"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 // siteAnnotation marks a flag whose value the cluster can store for all peers. Its text is [siteconfig.Definition.SetBy].

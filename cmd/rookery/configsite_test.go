@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
+	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
 )
 
 // peerWith is a peer with that configuration file, and a function that reads it as a start does.

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/internal/cluster/siteconfig"
-	"github.com/rundigitalplatform/rookery/keyring"
+	"github.com/rundigitalplatform/rookery/cluster/keyring"
+	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

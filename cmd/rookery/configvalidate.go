@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )

@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/rest"
 
-	"github.com/rundigitalplatform/rookery/apiserver"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/console"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
-	"github.com/rundigitalplatform/rookery/console"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
 )
 
 func consoleCommand() *cobra.Command {

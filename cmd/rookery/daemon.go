@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 )
 
 // upDetached starts the daemon in the background and waits until it serves. The daemon says so as

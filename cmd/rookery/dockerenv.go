@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/rest"
 
-	"github.com/rundigitalplatform/rookery/durable"
-	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
+	"github.com/rundigitalplatform/rookery/internal/durable"
 )
 
 func dockerEnvCommand() *cobra.Command {

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 // outageTime is short, because a daemon that hangs has to be stopped too.

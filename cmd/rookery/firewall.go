@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/network"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/check"
 )
 
 // networkFeatures is [network.Check], whether a firewall lets clients in, and whether routes overlap. What is wrong with

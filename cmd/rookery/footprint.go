@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/internal/durable"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 // onPretendPeer has commands reach a [pretendPeer], and returns a directory for their files.

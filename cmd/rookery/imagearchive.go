@@ -9,7 +9,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/volume/transfer"
+	"github.com/rundigitalplatform/rookery/volume/operation/transfer"
 )
 
 const makeImageArchive = "`podman save -o FILE IMAGE` makes one"

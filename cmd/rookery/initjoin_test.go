@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
-	"github.com/rundigitalplatform/rookery/peer/check"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/rundigitalplatform/rookery/keyring"
-	"github.com/rundigitalplatform/rookery/keyring/tpm"
+	"github.com/rundigitalplatform/rookery/cluster/keyring"
+	"github.com/rundigitalplatform/rookery/cluster/keyring/tpm"
 )
 
 // keysConfig is where the keys of Secrets are.

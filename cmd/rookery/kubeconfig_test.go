@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 )
 
 func TestSubjectOfAKubeconfig(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 // manCommand writes the manual pages, one for each command; `make packages` calls it. Their date is SOURCE_DATE_EPOCH, or today.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli/clitest"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli/clitest"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
 )

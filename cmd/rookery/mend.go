@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
-	"github.com/rundigitalplatform/rookery/spare"
+	"github.com/rundigitalplatform/rookery/cluster/spare"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 )
 
 func spareConfig(dataDir string) spare.File {

@@ -4,7 +4,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 // meter shows the progress of one piece of work after the other, and makes way for the lines that a verb prints

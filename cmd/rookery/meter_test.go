@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/volume/operation"
 )
 
 // meterScreen takes a verb's lines and its meter's.

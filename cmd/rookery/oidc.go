@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/rundigitalplatform/rookery/apiserver/authentication"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/control/apiserver/authentication"
 )
 
 // oidcConfig are the settings of an OpenID Connect issuer, named as kube-apiserver's flags where it has them.

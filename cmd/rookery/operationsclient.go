@@ -17,11 +17,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
-	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/volume/operation"
 )
 
 // byTheLeader is the paragraph in the help of the verbs that submit an operation.

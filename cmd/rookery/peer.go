@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"net/netip"
 
-	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/dockersocket"
@@ -16,9 +16,9 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/passkey"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/trial"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
-	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/peer"
-	"github.com/rundigitalplatform/rookery/peer/shutdown"
+	"github.com/rundigitalplatform/rookery/peer/power/shutdown"
 )
 
 // peer is what the running peer is told: every setting, parsed. It opens the logs that are set.

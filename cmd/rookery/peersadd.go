@@ -14,13 +14,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/check"
+	"github.com/rundigitalplatform/rookery/admin/machines"
+	"github.com/rundigitalplatform/rookery/admin/machines/fleet"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/machines"
-	"github.com/rundigitalplatform/rookery/machines/fleet"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/check"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 func peersAddCommand() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 )
 
 func TestPeerRemovalNamesVolumes(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )

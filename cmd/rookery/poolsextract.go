@@ -14,11 +14,11 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
-	"github.com/rundigitalplatform/rookery/internal/volume/contents"
-	"github.com/rundigitalplatform/rookery/internal/volume/extract"
+	"github.com/rundigitalplatform/rookery/volume/store/contents"
+	"github.com/rundigitalplatform/rookery/volume/store/extract"
 )
 
 func poolsExtractCommand() *cobra.Command {

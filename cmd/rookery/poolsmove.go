@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias/lookup"
-	"github.com/rundigitalplatform/rookery/internal/volume/claims"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/alias/lookup"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/operation/claims"
 )
 
 // followMoves shows the moves of the pools that look picks, until that is done or fails, or all of them are stuck.

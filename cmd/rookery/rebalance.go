@@ -10,9 +10,9 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/rebalance"
-	"github.com/rundigitalplatform/rookery/rebalance/request"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/control/rebalance"
+	"github.com/rundigitalplatform/rookery/control/rebalance/request"
 )
 
 // rebalanceAfter is the setting of that name; zero is off.

@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/diagnosis"
-	"github.com/rundigitalplatform/rookery/peer/report"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/report"
+	"github.com/rundigitalplatform/rookery/admin/report/diagnosis"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 func reportCommand() *cobra.Command {

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
 
 // slowly returns err, with which the daemon ends after it ran so long. Under systemd it waits before: versions before 254 start a

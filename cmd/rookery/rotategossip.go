@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cluster/gossipkey"
-	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
 func rotateGossipCommand() *cobra.Command {

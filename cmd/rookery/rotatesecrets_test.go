@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 )
 
 func TestARotationWarnsWhenOneMachineAloneHasTheKey(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/apiserver"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/wire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
 )
 
 func sessionsCommand() *cobra.Command {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 )
 
 func TestStatusPrintsTextAsText(t *testing.T) {

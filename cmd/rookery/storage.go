@@ -13,11 +13,11 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/admin/check"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/node/spec"
-	"github.com/rundigitalplatform/rookery/peer/check"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )

@@ -14,17 +14,17 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/rundigitalplatform/rookery/admin/check"
+	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/internal/headroom"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
-	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/node/podlogs"
 	"github.com/rundigitalplatform/rookery/peer"
-	"github.com/rundigitalplatform/rookery/peer/check"
-	"github.com/rundigitalplatform/rookery/peer/idle"
-	"github.com/rundigitalplatform/rookery/peer/memory"
 	"github.com/rundigitalplatform/rookery/peer/reset"
+	"github.com/rundigitalplatform/rookery/peer/tuning"
+	"github.com/rundigitalplatform/rookery/peer/tuning/idle"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 )
 
 func TestUsageIsPrinted(t *testing.T) {

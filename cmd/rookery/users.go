@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/wire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 func usersCommand() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	kube "k8s.io/component-base/version"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 func versionCommand() *cobra.Command {

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
-	"github.com/rundigitalplatform/rookery/internal/volume/fileops"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
+	"github.com/rundigitalplatform/rookery/volume/files/fileops"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 

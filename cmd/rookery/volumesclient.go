@@ -12,12 +12,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias/lookup"
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/alias/lookup"
+	"github.com/rundigitalplatform/rookery/api/claimref"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/peer"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/volume/transfer"
+	"github.com/rundigitalplatform/rookery/volume/operation/transfer"
 )
 
 // buckets is the paragraph on S3 in the help of the verbs that store files.

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias/lookup"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/alias/lookup"
+	"github.com/rundigitalplatform/rookery/api/folder"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 func volumesExportCommand() *cobra.Command {

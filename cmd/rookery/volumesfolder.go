@@ -10,12 +10,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/internal/volume/claims"
-	"github.com/rundigitalplatform/rookery/internal/volume/contents"
+	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/api/folder"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/operation/claims"
+	"github.com/rundigitalplatform/rookery/volume/store/contents"
 )
 
 // moveToFolder brings the volume of a live folder to the disk that the folder is on.

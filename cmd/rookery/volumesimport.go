@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/blobstore"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias/lookup"
-	"github.com/rundigitalplatform/rookery/volume/transfer"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/api/alias/lookup"
+	"github.com/rundigitalplatform/rookery/internal/blobstore"
+	"github.com/rundigitalplatform/rookery/volume/operation/transfer"
 )
 
 func volumesImportCommand() *cobra.Command {

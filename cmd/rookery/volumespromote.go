@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
-	"github.com/rundigitalplatform/rookery/volume/promote"
+	"github.com/rundigitalplatform/rookery/volume/operation/promote"
 )
 
 func volumesPromoteCommand() *cobra.Command {

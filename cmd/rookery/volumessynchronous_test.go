@@ -12,11 +12,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
-	"github.com/rundigitalplatform/rookery/volume/promote"
+	"github.com/rundigitalplatform/rookery/volume/operation/promote"
 )
 
 // volumeThatIs reads words: a synchrony that is in force, its copy, and what else is so.

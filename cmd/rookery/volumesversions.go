@@ -14,11 +14,11 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
-	"github.com/rundigitalplatform/rookery/internal/volume/fileops"
+	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/volume/files/fileops"
 )
 
 // beside says how to get at a file of the restore points whose files cannot be read in place.

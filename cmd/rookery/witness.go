@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/rundigitalplatform/rookery/admin/check"
+	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	small "github.com/rundigitalplatform/rookery/cmd/rookery/witness"
-	"github.com/rundigitalplatform/rookery/machines/selfupdate"
-	"github.com/rundigitalplatform/rookery/peer/check"
 	"github.com/rundigitalplatform/rookery/peer/witness"
 )
 

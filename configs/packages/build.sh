@@ -18,7 +18,7 @@ replace='' programs=(./cmd/rookery ./configs/samples/hello)
 for carrier in kubectl delivery witness trial guard wireguard internal/dockersocket internal/filetools internal/mount internal/passkey; do
   program=${carrier#internal/}
   flags='-s -w' source=./cmd/$program
-  case $program in kubectl | delivery) flags=$stamp ;; passkey) source=./cmd/$carrier ;; esac
+  case $program in kubectl | delivery) flags=$stamp ;; esac
   go build -ldflags "$flags" -o "$stage/$program" "$source"
   zstd -q -12 "$stage/$program"
   programs+=("$source")

@@ -33,7 +33,7 @@ modules=$(go list -deps -json=Dir,Module "$@" | jq -s '
 } >"$out/NOTICES.txt"
 
 jq --arg version "$version" --arg go "${go#go}" --rawfile vendored third_party/npm/LICENSES.txt \
-  --slurpfile lock console/package-lock.json '
+  --slurpfile lock admin/console/package-lock.json '
   def component($kind; $name; $version):
     {type: "library", $name, $version, purl: "pkg:\($kind)/\($name | sub("@"; "%40"))@\($version | @uri)"};
   {

@@ -27,8 +27,8 @@ import (
 	discoveryinformers "k8s.io/client-go/informers/discovery/v1"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/follow"
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
+	"github.com/rundigitalplatform/rookery/internal/follow"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 

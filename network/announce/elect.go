@@ -13,10 +13,10 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
+	"github.com/rundigitalplatform/rookery/api/published"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/network/overlay"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 // duties are what this peer has to do about the addresses.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/network/overlay"
-	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Parents lists the machine's devices that are connected to a LAN: wired ones first, then the one with the peer's

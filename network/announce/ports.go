@@ -12,9 +12,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
+	"github.com/rundigitalplatform/rookery/internal/tick"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
 )
 
 func TestAPortIsLostOnlyIfItHasWorked(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
-	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/api/published"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
 )
 
 // maxPromised bounds the ports that one peer probes. The lowest count.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
 )
 
 // silentAfter is how many rounds of probes in a row one holder must miss. One may fall into a failover or a restart.

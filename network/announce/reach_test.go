@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
 	"github.com/rundigitalplatform/rookery/network/nft/nfttest"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
 )
 
 // Site is how an [Announcer] takes part in holding the site's address. No method may block. [Config.Changed] tells

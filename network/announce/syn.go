@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/wire/sitewire"
+	"github.com/rundigitalplatform/rookery/api/sitewire"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/private"
+	"github.com/rundigitalplatform/rookery/internal/private"
 )
 
 // Loopback returns the loopback network of a family.

@@ -22,7 +22,7 @@ import (
 
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/internal/follow"
 	"github.com/rundigitalplatform/rookery/network/nft"
 )
 

@@ -26,8 +26,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/knftables"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/network/nft"
-	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Self is what the rules of one IP family need to know of the peer they are for. The

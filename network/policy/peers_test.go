@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
 func TestPeersAndTheirProxies(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/network/nft"
-	"github.com/rundigitalplatform/rookery/podoptions"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 // The maps of Services with all ports: from a cluster IP to a chain, and from it and a number to an endpoint.

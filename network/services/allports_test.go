@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
-	"github.com/rundigitalplatform/rookery/balance"
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/network/balance"
 )
 
 func withAllPorts(t *testing.T, endpoints string) ([]*corev1.Service, []*discoveryv1.EndpointSlice) {

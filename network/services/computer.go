@@ -9,8 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
-	"github.com/rundigitalplatform/rookery/balance"
-	"github.com/rundigitalplatform/rookery/internal/objects/reach"
+	"github.com/rundigitalplatform/rookery/api/reach"
+	"github.com/rundigitalplatform/rookery/network/balance"
 	"github.com/rundigitalplatform/rookery/network/nft"
 )
 

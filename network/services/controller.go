@@ -20,8 +20,8 @@ import (
 
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/balance"
-	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/internal/follow"
+	"github.com/rundigitalplatform/rookery/network/balance"
 	"github.com/rundigitalplatform/rookery/network/conntrack"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/network/overlay"

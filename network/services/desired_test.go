@@ -19,7 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/balance"
+	"github.com/rundigitalplatform/rookery/network/balance"
 	"github.com/rundigitalplatform/rookery/network/nft"
 )
 

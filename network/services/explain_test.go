@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
-	"github.com/rundigitalplatform/rookery/balance"
+	"github.com/rundigitalplatform/rookery/network/balance"
 )
 
 func TestExplain(t *testing.T) {

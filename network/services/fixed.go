@@ -8,9 +8,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/reach"
+	"github.com/rundigitalplatform/rookery/api/published"
+	"github.com/rundigitalplatform/rookery/api/reach"
 	"github.com/rundigitalplatform/rookery/network/nft"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 // Subnet has the addresses that a project has given its services on a network of Docker. Only its own pods reach them,

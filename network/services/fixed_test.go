@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/api/published"
 )
 
 // A project may name any address as its own, also one that others use.

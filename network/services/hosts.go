@@ -8,9 +8,9 @@ import (
 
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
+	"github.com/rundigitalplatform/rookery/api/published"
+	"github.com/rundigitalplatform/rookery/network/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 // Hosts is what lets the peers pass for the one host of Docker. See docs/design/host-network.md.

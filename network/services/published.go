@@ -15,10 +15,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 
+	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/network/conntrack"
 	"github.com/rundigitalplatform/rookery/network/listening"
 	"github.com/rundigitalplatform/rookery/network/overlay"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 // Publishing is what a [Controller] needs for published ports (package published; docs/design/published.md).

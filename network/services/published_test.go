@@ -9,8 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/network/listening"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 func TestProgramsKeepTheirPortsThroughARestart(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/api/published"
 )
 
 // stalePublished matches the tracked UDP flows to published ports that the rules of now would not have made. A client

@@ -9,8 +9,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/network/listening"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 // restartTime is how long a port stays with a program that has closed it: it may be restarting.

@@ -9,10 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/reach"
-	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
+	"github.com/rundigitalplatform/rookery/api/published"
+	"github.com/rundigitalplatform/rookery/api/reach"
+	"github.com/rundigitalplatform/rookery/network/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
-	"github.com/rundigitalplatform/rookery/published"
 )
 
 // publication is a Service with the ports that it publishes, one for each of spec.ports.

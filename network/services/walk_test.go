@@ -15,7 +15,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/balance"
+	"github.com/rundigitalplatform/rookery/network/balance"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/network/nft/nfttest"
 )

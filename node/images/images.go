@@ -19,7 +19,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/decompress"
+	"github.com/rundigitalplatform/rookery/internal/decompress"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

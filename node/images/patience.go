@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/kubernetes/pkg/credentialprovider"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

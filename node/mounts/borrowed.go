@@ -9,8 +9,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/api/claimref"
+	"github.com/rundigitalplatform/rookery/api/folder"
 )
 
 // UseNamespaces lets pods borrow claims whose grants name a namespace's UID. Call it before Setup.

@@ -11,11 +11,11 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/component-helpers/storage/ephemeral"
 
-	"github.com/rundigitalplatform/rookery/internal/host/nas"
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/nas"
 )
 
 // Store is where this machine keeps the files of PersistentVolumes.

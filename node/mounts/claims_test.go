@@ -12,10 +12,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/directory"
+	"github.com/rundigitalplatform/rookery/volume/store/directory"
 )
 
 // opener has the volumes of a directory.

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/podoptions"
-	"github.com/rundigitalplatform/rookery/volume/beneath"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
 // packed is an archive whose files have zeros.

@@ -9,7 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/du"
 )

@@ -7,7 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
 // ErrHostPath is about a path of the machine that is missing, or of another type than its volume says.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/volume/beneath"
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
 // UseLabel has all that is made for containers labelled with this SELinux context; empty: nothing is. What is

@@ -12,7 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/node/spec"
-	"github.com/rundigitalplatform/rookery/volume/beneath"
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
 const testLabel = "system_u:object_r:container_file_t:s0"

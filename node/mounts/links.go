@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/host/exposed"
+	"github.com/rundigitalplatform/rookery/volume/exposed"
 )
 
 // UseDataDir keeps the symlinks that containers make in paths of the machine from leading mounts elsewhere. The peer's

@@ -9,9 +9,9 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
-	"github.com/rundigitalplatform/rookery/internal/host/exposed"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/volume/exposed"
 )
 
 func TestAHostPathFollowsNoContainersLink(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/api/folder"
+	"github.com/rundigitalplatform/rookery/internal/durable"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // mountPoints keeps pods off the bare mount points of disks and shares. Beside those of /etc/fstab, it knows the ones

@@ -9,7 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
 // dockerResolver is what the resolv.conf of a pod with [podoptions.DNS] begins with: the machine's, with the cluster

@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
-	"github.com/rundigitalplatform/rookery/podoptions"
-	"github.com/rundigitalplatform/rookery/volume/archive"
-	"github.com/rundigitalplatform/rookery/volume/beneath"
+	"github.com/rundigitalplatform/rookery/api/claimref"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/volume/files/archive"
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
 // mover is a [Store] that has to know when files are moved within a volume, because it copies snapshots file by file.

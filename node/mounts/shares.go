@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
-	"github.com/rundigitalplatform/rookery/internal/host/nas"
+	"github.com/rundigitalplatform/rookery/volume/nas"
 )
 
 // UseSecrets says how the passwords of SMB shares are read. They are not among a pod's Sources, which are kept on disk

@@ -15,7 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/internal/host/nas"
+	"github.com/rundigitalplatform/rookery/volume/nas"
 )
 
 // What a container shall have of a volume, and not all of it, is mounted here first: by

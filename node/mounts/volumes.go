@@ -20,11 +20,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/host/nas"
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/api/claimref"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/spec"
-	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/nas"
 )
 
 // Tokens asks the API for a service account token bound to the pod.

@@ -1,8 +1,8 @@
 package plan
 
 import (
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/spec"
-	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

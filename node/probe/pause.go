@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
 
 // catchUp is how long after a pause a container is not probed: its timers and its clients all come at once.

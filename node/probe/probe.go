@@ -18,7 +18,7 @@ import (
 	tcpprobe "k8s.io/kubernetes/pkg/probe/tcp"
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
 
-	"github.com/rundigitalplatform/rookery/node/internal/expand"
+	"github.com/rundigitalplatform/rookery/node/spec/expand"
 )
 
 // Exec runs a command in the container and returns its exit code and output. A command that runs for

@@ -8,8 +8,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
 
 // Kind names a probe as events do.

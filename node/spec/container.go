@@ -7,7 +7,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
 
-	"github.com/rundigitalplatform/rookery/node/internal/expand"
+	"github.com/rundigitalplatform/rookery/node/spec/expand"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

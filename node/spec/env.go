@@ -13,7 +13,7 @@ import (
 	"k8s.io/kubernetes/pkg/kubelet/envvars"
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
 
-	"github.com/rundigitalplatform/rookery/node/internal/expand"
+	"github.com/rundigitalplatform/rookery/node/spec/expand"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/api/claimref"
 )
 
 // sharedLabel is that of files which any container may use, in the policies of Fedora and of Debian. It has no

@@ -4,8 +4,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/spec"
-	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Phase sums the containers up as kubelet's getPhase does: Pending until every

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/cri-streaming/pkg/streaming/remotecommand"
 
-	"github.com/rundigitalplatform/rookery/internal/wire/execwire"
+	"github.com/rundigitalplatform/rookery/api/execwire"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

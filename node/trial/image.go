@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/carried"
+	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

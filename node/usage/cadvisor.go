@@ -1,6 +1,6 @@
 package usage
 
-import "github.com/rundigitalplatform/rookery/node/exposition"
+import "github.com/rundigitalplatform/rookery/node/usage/exposition"
 
 // cadvisor is what dashboards read of a kubelet's /metrics/cadvisor, with the names and
 // labels of cAdvisor: the machine has the id "/" and no other label, a pod's network that of

@@ -1,6 +1,6 @@
 package usage
 
-import "github.com/rundigitalplatform/rookery/node/exposition"
+import "github.com/rundigitalplatform/rookery/node/usage/exposition"
 
 // resources is what a kubelet's /metrics/resource has.
 func (s *Sample) resources() *exposition.Text {

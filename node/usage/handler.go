@@ -7,7 +7,7 @@ import (
 
 	metrics "k8s.io/metrics/pkg/apis/metrics/v1beta1"
 
-	"github.com/rundigitalplatform/rookery/node/exposition"
+	"github.com/rundigitalplatform/rookery/node/usage/exposition"
 )
 
 // Handler serves /usage/node, a NodeMetrics, and /usage/pods, a PodMetricsList, both

@@ -12,12 +12,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/rundigitalplatform/rookery/alert"
-	"github.com/rundigitalplatform/rookery/alert/notify"
-	"github.com/rundigitalplatform/rookery/alert/plan"
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/redact"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/alert"
+	"github.com/rundigitalplatform/rookery/admin/alert/notify"
+	"github.com/rundigitalplatform/rookery/admin/alert/plan"
+	"github.com/rundigitalplatform/rookery/admin/redact"
+	"github.com/rundigitalplatform/rookery/api/delivery"
 )
 
 // troublePatience lets a ConfigMap and its Secret be written one after the other. A receiver has had its minute before.

@@ -3,8 +3,8 @@ package alerting
 import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/rundigitalplatform/rookery/alert/notify"
-	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/admin/alert/notify"
+	"github.com/rundigitalplatform/rookery/api/delivery"
 )
 
 // sources is what the heartbeat says of them. Those of the site come first, since it may not have room for all.

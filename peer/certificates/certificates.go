@@ -1,4 +1,4 @@
-// Package certificates keeps the CA of the LAN (package ingress/lanca) in line with the cluster: every peer signs with
+// Package certificates keeps the CA of the LAN (package network/ingress/lanca) in line with the cluster: every peer signs with
 // the one in its Secret, and the leader keeps its scope at the addresses of the peers and the site. It tells what is
 // wrong with that, and with the DNS records of ACME.
 package certificates
@@ -15,13 +15,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/ingress/acme"
-	"github.com/rundigitalplatform/rookery/ingress/lanca"
-	"github.com/rundigitalplatform/rookery/keyring"
+	"github.com/rundigitalplatform/rookery/cluster/keyring"
+	"github.com/rundigitalplatform/rookery/network/ingress/acme"
+	"github.com/rundigitalplatform/rookery/network/ingress/lanca"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
-	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/raftstore/wake"
 )

@@ -15,7 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster/clustertest"
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
-	"github.com/rundigitalplatform/rookery/ingress/lanca"
+	"github.com/rundigitalplatform/rookery/network/ingress/lanca"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

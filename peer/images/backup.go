@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"

@@ -10,10 +10,10 @@ import (
 
 	corelisters "k8s.io/client-go/listers/core/v1"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/node"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/node/placement"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -11,8 +11,8 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

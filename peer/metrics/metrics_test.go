@@ -9,9 +9,9 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/clustertest"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/rollout"
+	"github.com/rundigitalplatform/rookery/control/rollout"
 )
 
 // Port is the TLS peer port. [cluster.Port] is one.

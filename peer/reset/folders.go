@@ -8,11 +8,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/compose/folders"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/internal/volume/pools"
-	"github.com/rundigitalplatform/rookery/volume/btrfs"
-	"github.com/rundigitalplatform/rookery/volume/plain"
+	"github.com/rundigitalplatform/rookery/api/folder"
+	"github.com/rundigitalplatform/rookery/volume/folders"
+	"github.com/rundigitalplatform/rookery/volume/store/btrfs"
+	"github.com/rundigitalplatform/rookery/volume/store/plain"
+	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
 
 // ReleaseFolders makes the machine's live folders ordinary ones, with the newest data that can be reached in any pool,

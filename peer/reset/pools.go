@@ -10,12 +10,12 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/internal/volume/contents"
-	"github.com/rundigitalplatform/rookery/internal/volume/pools"
+	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/btrfs"
+	"github.com/rundigitalplatform/rookery/volume/store/btrfs"
+	"github.com/rundigitalplatform/rookery/volume/store/contents"
+	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
 
 // leavePools deletes those of the peer's pools that are among [Config.DeletePools], and names the others.

@@ -19,17 +19,17 @@ import (
 	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/fence"
-	"github.com/rundigitalplatform/rookery/internal/host/bindmount"
-	"github.com/rundigitalplatform/rookery/internal/host/freezeorder"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/internal/volume/journal/gate"
-	"github.com/rundigitalplatform/rookery/internal/volume/pools"
+	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/network"
+	"github.com/rundigitalplatform/rookery/node/fence"
 	"github.com/rundigitalplatform/rookery/node/podlogs"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/runtime"
-	"github.com/rundigitalplatform/rookery/volume/btrfs"
+	"github.com/rundigitalplatform/rookery/volume/bindmount"
+	"github.com/rundigitalplatform/rookery/volume/freezeorder"
+	"github.com/rundigitalplatform/rookery/volume/journal/gate"
+	"github.com/rundigitalplatform/rookery/volume/store/btrfs"
+	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
 
 // Config says where the peer was. Its daemon does not run.

@@ -1,18 +1,18 @@
 // Package restore is the former place of the package that verifies and restores backups.
 //
-// Deprecated: use [github.com/rundigitalplatform/rookery/backup/restore], which has the same names.
+// Deprecated: use [github.com/rundigitalplatform/rookery/admin/backup/restore], which has the same names.
 package restore
 
 import (
 	"context"
 	"io"
 
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/backup/restore"
-	"github.com/rundigitalplatform/rookery/blobstore"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup/restore"
+	"github.com/rundigitalplatform/rookery/internal/blobstore"
 )
 
-// These are the types of backup/restore.
+// These are the types of admin/backup/restore.
 type (
 	Action   = restore.Action
 	Cluster  = restore.Cluster
@@ -24,7 +24,7 @@ type (
 	Target   = restore.Target
 )
 
-// These are the constants of backup/restore.
+// These are the constants of admin/backup/restore.
 const (
 	ArchiveAnnotation = restore.ArchiveAnnotation
 	Create            = restore.Create

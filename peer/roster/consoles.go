@@ -3,7 +3,7 @@ package roster
 import (
 	"net/netip"
 
-	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
 )
 

@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/status"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/liveness"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/status"
 )
 
 // Info joins what the records, gossip and Raft know.

@@ -11,7 +11,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/liveness"
 	"github.com/rundigitalplatform/rookery/cluster/voters"
-	"github.com/rundigitalplatform/rookery/controller"
+	"github.com/rundigitalplatform/rookery/control/controller"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	apiadmission "github.com/rundigitalplatform/rookery/apiserver/admission"
+	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/compose"
+	apiadmission "github.com/rundigitalplatform/rookery/control/apiserver/admission"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/network/announce"

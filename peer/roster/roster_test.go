@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/clustertest"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/controller"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/control/controller"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

@@ -12,12 +12,12 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/host/system"
-	"github.com/rundigitalplatform/rookery/internal/volume/pools"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/btrfs"
 	"github.com/rundigitalplatform/rookery/volume/freeze"
-	"github.com/rundigitalplatform/rookery/volume/plain"
+	"github.com/rundigitalplatform/rookery/volume/store/btrfs"
+	"github.com/rundigitalplatform/rookery/volume/store/plain"
+	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
 
 // Pools are the stores that a machine has for replicated volumes. [Btrfs] has the contracts.

@@ -11,10 +11,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/internal/volume/pools"
-	"github.com/rundigitalplatform/rookery/internal/volume/recent"
+	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/recent"
+	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
 
 // FolderPool implements [folder.Machine.Pool].

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/plain"
+	"github.com/rundigitalplatform/rookery/volume/store/plain"
 )
 
 // spoolDir has the temporary copies of the local volumes in a pool. It is beside those volumes, so it is on their file

@@ -12,14 +12,14 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/follow"
-	"github.com/rundigitalplatform/rookery/internal/operation"
-	"github.com/rundigitalplatform/rookery/internal/operation/executor"
-	"github.com/rundigitalplatform/rookery/internal/volume/claims"
-	"github.com/rundigitalplatform/rookery/internal/volume/pools"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
+	"github.com/rundigitalplatform/rookery/internal/follow"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/operation"
+	"github.com/rundigitalplatform/rookery/volume/operation/claims"
+	"github.com/rundigitalplatform/rookery/volume/operation/executor"
+	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/operation/executor"
-	"github.com/rundigitalplatform/rookery/internal/volume/claims"
-	"github.com/rundigitalplatform/rookery/internal/volume/pools"
+	"github.com/rundigitalplatform/rookery/volume/operation/claims"
+	"github.com/rundigitalplatform/rookery/volume/operation/executor"
+	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
 
 // evictFor is how long a PodDisruptionBudget may refuse.

@@ -11,11 +11,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/internal/operation"
-	"github.com/rundigitalplatform/rookery/internal/operation/executor"
+	"github.com/rundigitalplatform/rookery/api/claimref"
+	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/operation"
+	"github.com/rundigitalplatform/rookery/volume/operation/executor"
 )
 
 // execute carries out an inline operation. One that locks no claim is not stored, and so needs no quorum.

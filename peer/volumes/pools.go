@@ -19,15 +19,15 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/claimref"
+	"github.com/rundigitalplatform/rookery/internal/follow"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
-	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
-	"github.com/rundigitalplatform/rookery/internal/volume/claims"
-	"github.com/rundigitalplatform/rookery/internal/volume/contents"
-	"github.com/rundigitalplatform/rookery/internal/volume/pools"
-	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+	"github.com/rundigitalplatform/rookery/volume/operation/claims"
+	"github.com/rundigitalplatform/rookery/volume/store/contents"
+	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
 
 // pooling is this peer's pools with what the cluster has to do with them: it publishes their states, has volumes moved

@@ -13,13 +13,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/internal/volume/pools"
-	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
+	"github.com/rundigitalplatform/rookery/api/folder"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+	"github.com/rundigitalplatform/rookery/volume/operation/rewind"
+	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
 
 // Recovery makes volumes of the data that this machine's disks have from an earlier installation. Only root on the

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/backup/restic"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup/restic"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/session"
 )

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/lobby"
-	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 )
 
 // refusal is a metav1.Status for clients of the Kubernetes API, and to a joiner what cluster.Join expects.

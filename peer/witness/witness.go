@@ -17,13 +17,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/gossipkey"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/rotation"
 	"github.com/rundigitalplatform/rookery/cluster/voters"
-	"github.com/rundigitalplatform/rookery/machines/selfupdate"
-	"github.com/rundigitalplatform/rookery/peer/memory"
+	"github.com/rundigitalplatform/rookery/peer/tuning"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/raftstore"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // Patience is how long a test waits for what should come soon.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/raftstore"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // patience is how long a test waits for what should happen at once: loaded

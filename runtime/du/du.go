@@ -11,7 +11,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
+	"github.com/rundigitalplatform/rookery/internal/longpath"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/deepdir"
+	"github.com/rundigitalplatform/rookery/internal/testing/deepdir"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

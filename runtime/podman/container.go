@@ -12,7 +12,7 @@ import (
 	spec "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 	"github.com/rundigitalplatform/rookery/runtime/runtimetest/guest"
 	"github.com/rundigitalplatform/rookery/test/image"
 )

@@ -14,7 +14,7 @@ import (
 	podmanauth "github.com/containers/podman/v4/pkg/auth"
 	"github.com/containers/podman/v4/pkg/bindings"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/containers/image/v5/docker"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

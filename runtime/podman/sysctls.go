@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/thread"
+	"github.com/rundigitalplatform/rookery/internal/thread"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

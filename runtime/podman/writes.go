@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
+	"github.com/rundigitalplatform/rookery/internal/longpath"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

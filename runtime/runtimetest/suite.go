@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/runtime"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // Subject is an engine under test.

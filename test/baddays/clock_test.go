@@ -11,7 +11,7 @@ import (
 
 // A peer whose clock says 1970 or 2050 is let in again after it was cut off, is needed for the quorum, and is named.
 func TestWrongClock(t *testing.T) {
-	labtest.Soak(t) // peer/status, cluster/identity
+	labtest.Soak(t) // admin/status, cluster/identity
 	shared.Begin(t)
 	for _, year := range []int{1970, 2050} {
 		healthy(t)

@@ -53,7 +53,7 @@ func measureConsole(ctx context.Context, b *bench) (figures []figure, err error)
 	return figures, err
 }
 
-// firstPage runs console/walks/first-page.bench.ts, which writes what it has measured to a file.
+// firstPage runs admin/console/walks/first-page.bench.ts, which writes what it has measured to a file.
 func firstPage(ctx context.Context, l *lab.Lab, file string) ([]figure, error) {
 	cmd, err := console.Playwright(ctx, l, "--project=bench")
 	if err != nil {

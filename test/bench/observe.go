@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
 
 // thinkTime is between an answer and a client's next request.

@@ -9,9 +9,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/loss"
-	"github.com/rundigitalplatform/rookery/test/poll"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

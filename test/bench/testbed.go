@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/test/image"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // testbedEntrypoint notes each start of a container in a file of the machine, whatever the engine reports.

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/host/blockstat"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/test/image"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
-	"github.com/rundigitalplatform/rookery/test/poll"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/delivery/errand"
+	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/apps/delivery/errand"
 )
 
 // editsInTheConsole asks another peer than the directory's, as the console does.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // The services are on different peers. The first thing that web does is to ask db, once.

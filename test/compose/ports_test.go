@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // web runs on h2, and is never healthy. The password of ann is "test".

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What needs real containers: logs, streams and exit codes. compose/deploy tests the rest without a lab.
+// What needs real containers: logs, streams and exit codes. apps/compose/deploy tests the rest without a lab.
 func TestVerbs(t *testing.T) {
 	t.Parallel()
 	p := newProject(t, "verbs", map[string]string{"note.txt": "copied", "compose.yaml": `

@@ -1,4 +1,4 @@
-// Package console runs the web console's Playwright tests, which are in console/, against a lab. Its tests and the
+// Package console runs the web console's Playwright tests, which are in admin/console, against a lab. Its tests and the
 // benchmark call it.
 package console
 
@@ -21,7 +21,7 @@ func Playwright(ctx context.Context, l *lab.Lab, args ...string) (*exec.Cmd, err
 			return nil, fmt.Errorf("%w; `make deps-test` installs it", err)
 		}
 	}
-	dir := filepath.Join(filepath.Dir(l.Bin), "console")
+	dir := filepath.Join(filepath.Dir(l.Bin), "admin", "console")
 	program := filepath.Join(dir, "node_modules", ".bin", "playwright")
 	if _, err := os.Stat(program); err != nil {
 		return nil, fmt.Errorf("%w; run `npm ci --ignore-scripts` in %s", err, dir)

@@ -36,7 +36,7 @@ func TestConsole(t *testing.T) { walk(t, "units", "walks") }
 // TestConsoleFaults runs the walks that hurt machines, one at a time.
 func TestConsoleFaults(t *testing.T) { walk(t, "faults") }
 
-// walk runs projects of console/playwright.config.ts; of their tests those that match ROOKERY_WALKS, if that is set.
+// walk runs projects of admin/console/playwright.config.ts; of their tests those that match ROOKERY_WALKS, if that is set.
 // Otherwise -short leaves out those with the tag @soak.
 func walk(t *testing.T, projects ...string) {
 	args := []string{"--retries=1", "--output", filepath.Join(shared.Bin, "tests", "console", t.Name())}

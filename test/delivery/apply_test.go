@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/api/delivery"
 )
 
 // A chart with a hook and a Compose project with files are applied by the jailed program, corrected, and pruned.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/api/delivery"
 )
 
 const bundledApp = `apiVersion: apps/v1

@@ -11,7 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 

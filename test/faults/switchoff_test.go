@@ -16,7 +16,7 @@ import (
 // The leader and a volume's primary are switched off. The third machine works alone, also after a reboot. The two make
 // no cluster without it, and all is as before when they meet.
 func TestTwoOfThreeAreSwitchedOff(t *testing.T) {
-	labtest.Soak(t) // the tests of cluster/voters and peer/internal/switchoff
+	labtest.Soak(t) // the tests of cluster/voters and peer/power/switchoff
 	shared.Begin(t)
 	discardKept(t)
 	do := func(verb func(context.Context, string) error, hosts ...string) {

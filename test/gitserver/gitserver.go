@@ -20,7 +20,7 @@ import (
 
 	"k8s.io/client-go/util/cert"
 
-	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/api/delivery"
 	"github.com/rundigitalplatform/rookery/test/lab"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/api/delivery"
 )
 
 const sourceManifest = `apiVersion: v1

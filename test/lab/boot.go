@@ -15,7 +15,7 @@ import (
 const systemdProgram = "/usr/lib/systemd/systemd"
 
 // Boot runs as process 1 of a host that boots a system: it enters the host's own root file system, starts the command
-// that takes the supervisor's orders, and becomes systemd. It returns only on error. Used by cmd/lab.
+// that takes the supervisor's orders, and becomes systemd. It returns only on error. Used by test/lab/labcmd.
 func (l *Lab) Boot(host string, orders *exec.Cmd) error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)

@@ -65,7 +65,7 @@ type Usage struct {
 }
 
 // CalmDown is how long after a burst a daemon has also given back what the burst took, see
-// peer/memory: that is the burst's cost, not one of idling.
+// peer/tuning: that is the burst's cost, not one of idling.
 const CalmDown = 65 * time.Second
 
 // UsageOf reads what the daemon with that process id uses.

@@ -71,7 +71,7 @@ type hostInit struct {
 
 // HostInit runs as process 1 of a host: it mounts, starts Podman and obeys
 // orders read from in, one line each, answering "ok" or an error on out. It
-// returns when in ends, and with it the host. Used by cmd/lab.
+// returns when in ends, and with it the host. Used by test/lab/labcmd.
 func HostInit(dir, name string, in io.Reader, out io.Writer) error {
 	l, err := Open(dir)
 	if err != nil {

@@ -1,6 +1,6 @@
 // Package lab runs several real peers, with a Podman each, on one machine: every
 // host is a set of namespaces (network, processes, mounts, hostname) with a
-// cable to one switch. Tests, benchmarks and cmd/lab use it; it needs root.
+// cable to one switch. Tests, benchmarks and test/lab/labcmd use it; it needs root.
 //
 // A supervisor process holds the hosts. Each host's processes live in a process
 // namespace of their own, so that crashing a host takes all of it at once, as

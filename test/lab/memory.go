@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/test/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 )
 
 // The kernel's figures are those of the whole machine, so a host gets its own mounted over them, as with LXCFS.

@@ -129,7 +129,7 @@ type hostProcess struct {
 	done   chan struct{}
 }
 
-// Supervise runs the supervisor of the lab in dir until it is told to end. Used by cmd/lab.
+// Supervise runs the supervisor of the lab in dir until it is told to end. Used by test/lab/labcmd.
 func Supervise(ctx context.Context, dir string, log *slog.Logger) error {
 	l, err := Open(dir)
 	if err != nil {

@@ -13,7 +13,7 @@ func Files(checkout fs.FS) (all []string, err error) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && slices.Contains([]string{".git", "bin", "third_party", "console/node_modules"}, name):
+		case d.IsDir() && slices.Contains([]string{".git", "bin", "third_party", "admin/console/node_modules"}, name):
 			return fs.SkipDir
 		case d.Type().IsRegular():
 			all = append(all, name)

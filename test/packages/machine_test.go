@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/test/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 )
 
 // machine is a fresh Debian that runs systemd, in namespaces.

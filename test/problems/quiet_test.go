@@ -12,7 +12,7 @@ import (
 
 // A site in which versions are rolled out, Jobs run and machines reboot tells nobody anything, for an hour (ROOKERY_FOR).
 func TestHealthySiteIsQuiet(t *testing.T) {
-	labtest.Soak(t) // peer/monitor, TestARebootRaisesNothing
+	labtest.Soak(t) // admin/status/monitor, TestARebootRaisesNothing
 	t.Parallel()
 	lasts, err := time.ParseDuration(cmp.Or(os.Getenv("ROOKERY_FOR"), "1h"))
 	must(t, err)

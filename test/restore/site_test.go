@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 	"github.com/rundigitalplatform/rookery/test/notes"

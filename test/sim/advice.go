@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 )
 
 // helps is how long advice may take to end its problem.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
 	"github.com/rundigitalplatform/rookery/volume"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/volume/contents"
+	"github.com/rundigitalplatform/rookery/volume/store/contents"
 )
 
 // table is the table of contents of the peer's default pool.

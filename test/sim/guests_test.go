@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/health"
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/health"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
 // guestOf makes a composed Deployment join the network of another, as `network_mode: service:` does.

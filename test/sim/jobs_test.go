@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	jobutil "k8s.io/kubernetes/pkg/controller/job/util"
 
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
 // migration is a Job as Compose makes one, without its options. It runs until it is stopped, and then exits with 0.

@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
-	"github.com/rundigitalplatform/rookery/keyring"
+	"github.com/rundigitalplatform/rookery/cluster/keyring"
+	"github.com/rundigitalplatform/rookery/internal/testing/bubble"
 	"github.com/rundigitalplatform/rookery/peer"
-	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/lan"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
 )

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/bubble"
+	"github.com/rundigitalplatform/rookery/internal/testing/bubble"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/syncs"
 )
 

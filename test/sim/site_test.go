@@ -15,8 +15,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/durable"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/internal/durable"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )

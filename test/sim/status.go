@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 )
 
 // noticed is how long `status` may take to tell of a fault. Some problems are hidden for half a minute, while they may

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 

@@ -16,13 +16,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/wire/orderwire"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/control/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
-	"github.com/rundigitalplatform/rookery/volume/promote"
+	"github.com/rundigitalplatform/rookery/volume/operation/promote"
 )
 
 // verb runs a command that changes something, and tells the story of it.

@@ -18,12 +18,12 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 	"github.com/rundigitalplatform/rookery/test/lab/ledger"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/operation"
 )
 
 // pairWorkload has no host path, so it can be rebalanced. Its pod takes some seconds to end.

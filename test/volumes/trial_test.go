@@ -15,10 +15,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/test/internal/halfdead"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 	"github.com/rundigitalplatform/rookery/test/lab/ledger"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/archive"
+	"github.com/rundigitalplatform/rookery/volume/files/archive"
 )
 
 // fillAwaiting has write fill a volume that awaits its files here. Until all are on the disk, the API says

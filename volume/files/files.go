@@ -16,9 +16,9 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/archive"
-	"github.com/rundigitalplatform/rookery/volume/plain"
+	"github.com/rundigitalplatform/rookery/volume/files/archive"
 	"github.com/rundigitalplatform/rookery/volume/session"
+	"github.com/rundigitalplatform/rookery/volume/store/plain"
 )
 
 // Replicated are the volumes that have copies on other peers. Package copies has them.

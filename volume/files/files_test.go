@@ -23,8 +23,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/archive"
-	"github.com/rundigitalplatform/rookery/volume/plain"
+	"github.com/rundigitalplatform/rookery/volume/files/archive"
+	"github.com/rundigitalplatform/rookery/volume/store/plain"
 )
 
 // oneVolume is a store with one volume, which is a plain directory.

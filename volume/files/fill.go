@@ -16,10 +16,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/host/system"
-	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/archive"
-	"github.com/rundigitalplatform/rookery/volume/shelf"
+	"github.com/rundigitalplatform/rookery/volume/files/archive"
+	"github.com/rundigitalplatform/rookery/volume/operation/claims"
+	"github.com/rundigitalplatform/rookery/volume/store/shelf"
 )
 
 // fills are the volumes into which an archive is being unpacked: pods do not get them meanwhile.

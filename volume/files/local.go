@@ -7,8 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/plain"
 	"github.com/rundigitalplatform/rookery/volume/session"
+	"github.com/rundigitalplatform/rookery/volume/store/plain"
 )
 
 // visitLocal is [Volumes.Visit] for a local volume. In a session, the local volumes of one pod share their moment.

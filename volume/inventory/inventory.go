@@ -1,13 +1,13 @@
 // Package inventory is what the peers report about the cluster's volumes: where each one is, how old its copies are,
-// which data is kept, and what a promotion would lose. These types are the JSON of /rookery/v1: peer/survey collects
-// them, peer/admin carries them, and the packages behind `rookery volumes` decide by them.
+// which data is kept, and what a promotion would lose. These types are the JSON of /rookery/v1: peer/routes/survey collects
+// them, admin/adminapi carries them, and the packages behind `rookery volumes` decide by them.
 package inventory
 
 import (
 	"cmp"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/alias"
+	"github.com/rundigitalplatform/rookery/api/alias"
 )
 
 // Volume is a persistent volume of this cluster's own.

@@ -16,7 +16,7 @@ import (
 	coreinformers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/internal/follow"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -1,14 +1,14 @@
 // Package kept brings back data that belongs to no volume: that of a deleted claim, or what a volume went on without.
 // The data becomes a new claim, or replaces what its claim has now. The peers decide what is kept and for how long
-// (volume/lifecycle). Package internal/volume/rewind does the work.
+// (volume/lifecycle). Package volume/operation/rewind does the work.
 package kept
 
 import (
 	"fmt"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/operation/rewind"
 )
 
 // Find splits kept data into that with an ID and all other. It is an error if none has the ID.

@@ -7,10 +7,10 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/internal/operation/executor"
-	"github.com/rundigitalplatform/rookery/internal/volume/claims"
-	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/operation/claims"
+	"github.com/rundigitalplatform/rookery/volume/operation/executor"
+	"github.com/rundigitalplatform/rookery/volume/operation/rewind"
 )
 
 // Peers are asked what the Kubernetes API does not have.

@@ -1,7 +1,7 @@
 // Package lifecycle is the state machine of a volume's life. It decides who may write to a volume, what is copied
 // where, and what may be deleted. It does no I/O and reads no clock: a [View] goes in, and [Action]s come out.
 //
-// Each peer calls [Plan] for what it has to do itself, and carries that out (packages copies and volume/ledger). The
+// Each peer calls [Plan] for what it has to do itself, and carries that out (packages copies and volume/store/ledger). The
 // leader calls [Lead] for volumes whose primary is gone, and [Place] for who has copies (package controller). [Risks]
 // says what a person has to know.
 //

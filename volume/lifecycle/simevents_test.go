@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/ledger"
 	. "github.com/rundigitalplatform/rookery/volume/lifecycle"
+	"github.com/rundigitalplatform/rookery/volume/store/ledger"
 )
 
 // fault strikes, most often where a volume or its copy is.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/ledger"
 	. "github.com/rundigitalplatform/rookery/volume/lifecycle"
+	"github.com/rundigitalplatform/rookery/volume/store/ledger"
 )
 
 // machine is a peer: its disk, its pods, and a daemon that does what package copies does.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
+	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
 )
 
 // Command takes the step that its standard input asks for.

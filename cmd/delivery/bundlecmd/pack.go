@@ -15,9 +15,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
-	"github.com/rundigitalplatform/rookery/delivery/render"
-	"github.com/rundigitalplatform/rookery/delivery/revisions"
+	"github.com/rundigitalplatform/rookery/apps/delivery/render"
+	"github.com/rundigitalplatform/rookery/apps/delivery/revisions"
+	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
 )
 
 // pack renders a copy of the inputs in dir, so that charts are not downloaded into the user's directory.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
-	"github.com/rundigitalplatform/rookery/delivery/render"
-	"github.com/rundigitalplatform/rookery/machines/bundle"
+	"github.com/rundigitalplatform/rookery/admin/bundle"
+	"github.com/rundigitalplatform/rookery/apps/delivery/render"
+	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
 )
 
 func TestWhatIsPackedRendersAtASite(t *testing.T) {

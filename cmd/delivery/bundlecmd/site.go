@@ -13,13 +13,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
+	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/apps/delivery/client"
+	"github.com/rundigitalplatform/rookery/apps/delivery/fetch"
+	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/delivery/client"
-	"github.com/rundigitalplatform/rookery/delivery/fetch"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
 
 // atSite takes a step with the bundle's Source. dir is empty.

@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
+	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 )
 
 func TestMain(m *testing.M) {

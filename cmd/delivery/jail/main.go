@@ -1,4 +1,4 @@
-// Package jail is the program's end of a run that the daemon has started (delivery/supervise). It reads the Job, gives
+// Package jail is the program's end of a run that the daemon has started (apps/delivery/supervise). It reads the Job, gives
 // up the machine's files and root's rights, does the work, and writes the Result. A repository's charts and
 // kustomizations are thus rendered where there is nothing to read but their own files.
 package jail
@@ -14,7 +14,7 @@ import (
 
 	"k8s.io/klog/v2"
 
-	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/api/delivery"
 )
 
 // Once is the work of a run.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/delivery/plan"
+	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/apps/delivery/plan"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 func nowCommand(s *session) *cobra.Command {

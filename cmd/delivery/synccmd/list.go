@@ -13,10 +13,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/delivery/fetch"
-	"github.com/rundigitalplatform/rookery/delivery/plan"
+	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/apps/delivery/fetch"
+	"github.com/rundigitalplatform/rookery/apps/delivery/plan"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 func listCommand(s *session) *cobra.Command {

@@ -11,9 +11,9 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/delivery/fetch"
+	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/apps/delivery/fetch"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 const (

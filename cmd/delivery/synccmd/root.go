@@ -1,4 +1,4 @@
-// Package synccmd is the command line of `rookery sync`. It only parses and prints: delivery/client does the work, and
+// Package synccmd is the command line of `rookery sync`. It only parses and prints: apps/delivery/client does the work, and
 // the cluster's leader follows the Sources.
 package synccmd
 
@@ -17,12 +17,12 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/outdated"
+	"github.com/rundigitalplatform/rookery/apps/delivery/client"
+	"github.com/rundigitalplatform/rookery/apps/delivery/plan"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/delivery/client"
-	"github.com/rundigitalplatform/rookery/delivery/plan"
-	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
 )
 
 // Command is the verb. peer is the name of the peer on this machine, and noCluster says why no kubeconfig was found.

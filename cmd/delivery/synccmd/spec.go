@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/pflag"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/delivery/client"
-	"github.com/rundigitalplatform/rookery/delivery/fetch"
+	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/apps/delivery/client"
+	"github.com/rundigitalplatform/rookery/apps/delivery/fetch"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
 // specOptions are the flags that `add` and `set` share. Only those that were given change a spec.

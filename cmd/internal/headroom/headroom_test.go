@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/test/poll"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 )
 
 func percent() uint64 {

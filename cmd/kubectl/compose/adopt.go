@@ -8,9 +8,9 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/compose/adopt"
-	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/apps/compose/adopt"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 )
 
 func adoptCommand(s *session) *cobra.Command {

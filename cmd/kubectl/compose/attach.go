@@ -10,7 +10,7 @@ import (
 	mobyterm "github.com/moby/term"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 )
 
 func attachCommand(s *session) *cobra.Command {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 )
 
 // followed are the services whose logs an attached `up` prints, of those that it starts.

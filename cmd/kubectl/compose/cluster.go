@@ -13,9 +13,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
-	"github.com/rundigitalplatform/rookery/compose/deploy"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
+	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
 )
 
 // noClusterError says that no kubeconfig names a cluster, and what to do.

@@ -13,11 +13,11 @@ import (
 
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
-	"github.com/rundigitalplatform/rookery/compose/deploy"
-	"github.com/rundigitalplatform/rookery/compose/load"
-	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
-	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/api/outdated"
+	"github.com/rundigitalplatform/rookery/api/published"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
+	"github.com/rundigitalplatform/rookery/apps/compose/load"
+	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
 )
 
 const file = `

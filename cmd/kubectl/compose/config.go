@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/compose/deploy"
-	"github.com/rundigitalplatform/rookery/compose/load"
+	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
+	"github.com/rundigitalplatform/rookery/apps/compose/load"
 )
 
 // listing is a flag of `config` that prints one list of the project.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 )
 
 func cpCommand(s *session) *cobra.Command {

@@ -13,8 +13,8 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"k8s.io/client-go/rest"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 // The labels by which Docker's API tells of a container's place in its project.

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func eventsCommand(s *session) *cobra.Command {

@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/tools/remotecommand"
 	"k8s.io/kubectl/pkg/util/term"
 
-	"github.com/rundigitalplatform/rookery/compose/deploy"
-	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 )
 
 func execCommand(s *session) *cobra.Command {

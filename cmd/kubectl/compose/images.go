@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/rundigitalplatform/rookery/compose/deploy"
-	"github.com/rundigitalplatform/rookery/compose/images"
-	"github.com/rundigitalplatform/rookery/compose/survey"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
+	"github.com/rundigitalplatform/rookery/apps/compose/images"
+	"github.com/rundigitalplatform/rookery/apps/compose/survey"
 )
 
 // imageFlags are those of `up` and `run` about pulls and builds.

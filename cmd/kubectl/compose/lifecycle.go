@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 )
 
 func pauseCommand(s *session) *cobra.Command {

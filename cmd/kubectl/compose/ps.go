@@ -11,7 +11,7 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 )
 
 // row is a container with the fields that `docker compose ps --format json` has, and where it runs.

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"github.com/rundigitalplatform/rookery/compose/deploy"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func (s *session) canAsk() bool {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli/clitest"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli/clitest"
 )
 
 const referencePage = "../../../docs/reference/compose-commands.md"

@@ -1,5 +1,5 @@
 // Package compose is the command line of `rookery compose`: docker compose's verbs, flags, output and exit codes.
-// It only parses and prints. compose/load reads the files, and compose/deploy does the work.
+// It only parses and prints. apps/compose/load reads the files, and apps/compose/deploy does the work.
 package compose
 
 import (
@@ -18,10 +18,10 @@ import (
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"k8s.io/klog/v2"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/compose/deploy"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
-	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
+	"github.com/rundigitalplatform/rookery/api/outdated"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // interruptedCode is the exit code after Ctrl-C.

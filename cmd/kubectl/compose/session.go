@@ -18,13 +18,13 @@ import (
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
+	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/outdated"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
+	"github.com/rundigitalplatform/rookery/apps/compose/load"
+	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
-	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/compose/deploy"
-	"github.com/rundigitalplatform/rookery/compose/load"
-	"github.com/rundigitalplatform/rookery/internal/wire/outdated"
+	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
 )
 
 // session is one command line: the flags that all verbs share, and where they print.

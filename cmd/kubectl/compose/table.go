@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 	"text/template"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // printLines prints one value of each row, without empty and repeated ones.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
-	"github.com/rundigitalplatform/rookery/internal/wire/dockerwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func topCommand(s *session) *cobra.Command {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 )
 
 // upFlags are those of `up` that the library does not take as they are.

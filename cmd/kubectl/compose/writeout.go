@@ -9,9 +9,9 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
-	"github.com/rundigitalplatform/rookery/internal/compose/projectdir"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/apps/compose/projectdir"
+	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // writeOut is `config --write-to`: it writes the files that the cluster has of a project into a directory.

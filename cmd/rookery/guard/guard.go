@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/packed"
-	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/node/fence"
 )
 
 // Verb is what the daemon starts this program with, and a directory, to have a [fence.Guard].

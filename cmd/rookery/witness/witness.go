@@ -16,7 +16,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/packed"
 	"github.com/rundigitalplatform/rookery/peer/witness"
 )

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
+	"github.com/rundigitalplatform/rookery/internal/tick"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/longpath"
+	"github.com/rundigitalplatform/rookery/internal/longpath"
 )
 
 // Files is a set of files that can be watched: a [Mount], or the result of [Directories].

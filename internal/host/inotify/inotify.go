@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // Process identifies a process, even after its PID has been used again.

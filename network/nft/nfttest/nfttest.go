@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 	"github.com/rundigitalplatform/rookery/network/nft"
 )
 

@@ -16,7 +16,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/node/images"
-	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/node/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

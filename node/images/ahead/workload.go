@@ -9,10 +9,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/carried"
+	"github.com/rundigitalplatform/rookery/api/carried"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
-	"github.com/rundigitalplatform/rookery/workloads"
 )
 
 // Workload names what a pod belongs to, as namespace/kind/name, so that the pod that replaces it has the same.

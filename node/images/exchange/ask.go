@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 )

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 )

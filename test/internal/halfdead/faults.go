@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/ledger"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // Options are those of a lab in which every fault can be injected.

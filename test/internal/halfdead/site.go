@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 	"github.com/rundigitalplatform/rookery/test/lab/ledger"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/test/lab"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // Main runs a package's tests over one lab and returns its exit code. name is in the

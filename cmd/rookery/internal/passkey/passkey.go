@@ -1,4 +1,4 @@
-// Package passkey carries cmd/internal/passkey. `make build` puts it at passkey.zst before it compiles rookery.
+// Package passkey carries cmd/passkey. `make build` puts it at passkey.zst before it compiles rookery.
 package passkey
 
 import (

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
 
 // synRetries is net.ipv4.tcp_syn_retries: a dial that nobody answers ends after 127 s.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
 
 // clock counts from a boot, and may drift. The time of day is the one virtual clock on all machines.

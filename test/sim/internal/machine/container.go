@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	inmemory "github.com/rundigitalplatform/rookery/runtime/memory"
 )

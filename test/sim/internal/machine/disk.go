@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness/disk"
 	"github.com/rundigitalplatform/rookery/internal/host/system"
-	"github.com/rundigitalplatform/rookery/peer/check"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/syncs"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/runtime"
 	inmemory "github.com/rundigitalplatform/rookery/runtime/memory"
 	"github.com/rundigitalplatform/rookery/runtime/podman"

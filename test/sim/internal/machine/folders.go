@@ -7,11 +7,11 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/compose/folders"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/folder"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/peer"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume/folders"
 )
 
 // folderList are a machine's live folders, as [folder.Entry] keys.

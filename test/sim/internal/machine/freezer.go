@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/node/fence"
 )
 
 // freezer keeps the order of a daemon, and runs the real guard over it, which outlives that daemon.

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/internal/testing/poll"
+	"github.com/rundigitalplatform/rookery/node/fence"
 	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/runtime"
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // pod starts one, and tells whether it still lives.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/node/fence"
 )
 
 func (f *freezer) guard(ctx context.Context) {

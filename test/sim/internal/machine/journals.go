@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/copies/mirror"
-	"github.com/rundigitalplatform/rookery/internal/volume/journal"
-	journalgate "github.com/rundigitalplatform/rookery/internal/volume/journal/gate"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/lan"
+	"github.com/rundigitalplatform/rookery/volume/journal"
+	journalgate "github.com/rundigitalplatform/rookery/volume/journal/gate"
+	"github.com/rundigitalplatform/rookery/volume/journal/relay"
 )
 
 // ErrNoJournal is what a call on a synchronous volume gets after the journal process was killed.
@@ -146,7 +146,7 @@ func (s *served) alive(err error) error {
 	return err
 }
 
-// append is [Directory.Append], as cmd/mount/internal/journalfs would pass it on.
+// append is [Directory.Append], as volume/fuse/journalfs would pass it on.
 func (s *served) append(d *Directory, name string, data []byte) error {
 	err := s.volume.Change(func(apply journalgate.Maker) error {
 		select {

@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/fence"
 	"github.com/rundigitalplatform/rookery/internal/host/system"
+	"github.com/rundigitalplatform/rookery/node/fence"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/lan"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/syncs"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/btrfs"
+	"github.com/rundigitalplatform/rookery/volume/store/btrfs"
 	"github.com/rundigitalplatform/rookery/volume/volumetest"
 )
 
@@ -54,7 +54,7 @@ func simulated(t *testing.T) (*Machine, *Process) {
 	return m, m.Start()
 }
 
-// volume/btrfs passes the same suite.
+// volume/store/btrfs passes the same suite.
 func TestPool(t *testing.T) {
 	t.Parallel()
 	opener := func() func(*testing.T) volume.Snapshotter {

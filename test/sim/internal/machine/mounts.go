@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/fence"
-	"github.com/rundigitalplatform/rookery/internal/host/bindmount"
-	journalgate "github.com/rundigitalplatform/rookery/internal/volume/journal/gate"
+	"github.com/rundigitalplatform/rookery/node/fence"
+	"github.com/rundigitalplatform/rookery/volume/bindmount"
+	journalgate "github.com/rundigitalplatform/rookery/volume/journal/gate"
 )
 
 // ErrWaits says that a write to a folder would not return now: the folder is paused, or its volume is not mounted on it.

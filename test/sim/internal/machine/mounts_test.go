@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/copies/mounts"
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
+	"github.com/rundigitalplatform/rookery/volume/mounts"
 )
 
 func TestMounts(t *testing.T) {

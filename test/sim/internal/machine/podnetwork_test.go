@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/internal/dev/privileged"
+	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/metered"
 	"github.com/rundigitalplatform/rookery/peer"

@@ -12,10 +12,10 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/rundigitalplatform/rookery/internal/volume/pools"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/btrfs"
-	"github.com/rundigitalplatform/rookery/volume/plain"
+	"github.com/rundigitalplatform/rookery/volume/store/btrfs"
+	"github.com/rundigitalplatform/rookery/volume/store/plain"
+	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
 
 // poolDir is the directory of a pool's volumes. A peer would take "plain" for a pool without btrfs, and "pool" for a mount.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/node/eviction"
-	"github.com/rundigitalplatform/rookery/peer/logind"
-	"github.com/rundigitalplatform/rookery/peer/shutdown"
+	"github.com/rundigitalplatform/rookery/peer/power/logind"
+	"github.com/rundigitalplatform/rookery/peer/power/shutdown"
 )
 
 // A Raspberry Pi 4.

@@ -1,0 +1,31 @@
+package status
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+)
+
+func TestPeersThatAreOffRaiseNoAlert(t *testing.T) {
+	s := admin.Status{Quorum: true, Peers: []admin.PeerInfo{
+		{Name: "h1", State: admin.Alive, Role: admin.Leader},
+		{Name: "h2", State: admin.Alive, Role: admin.Replica, Off: true},
+		{Name: "h3", State: admin.Dead, Role: admin.Replica, Off: true},
+	}}
+	found := append(Facts{Status: s}.peers(),
+		admin.Problem{ID: "deployment/shop/web/survival", LostWith: "h1"},
+		admin.Problem{ID: "volume/shop/alone", LostWith: "h1"},
+		admin.Problem{ID: "volume/shop/waits", LostWith: "h1", Failover: true, Severity: admin.Critical})
+	var got []string
+	for _, p := range WhileOff(found, s.Peers) {
+		got = append(got, p.ID+" "+p.Severity)
+	}
+	want := []string{"peer/h2/off remark", "peer/h3/off remark", "volume/shop/alone remark", "volume/shop/waits critical"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := Survival(s, nil).Summary; got != "While 2 machines are off, only h1 runs pods: nothing would survive its loss." {
+		t.Error(got)
+	}
+}

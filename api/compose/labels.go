@@ -1,0 +1,24 @@
+package compose
+
+import (
+	"strings"
+
+	"github.com/rundigitalplatform/rookery/api/carried"
+)
+
+// LabelsSecret is the Secret with those values of a project's labels that have a secret variable. Viewers read a pod's
+// annotations, so these have a [LabelReference] instead. The role of docker.sock may read this one Secret.
+const LabelsSecret = carried.LabelsSecret
+
+const labelReferencePrefix = "secret:" + LabelsSecret + "/"
+
+// LabelReference returns the text that stands for a key of [LabelsSecret]. version must change with the value, so that a
+// new value recreates the container.
+func LabelReference(key, version string) string { return labelReferencePrefix + key + "#" + version }
+
+// LabelKey returns the key of a [LabelReference]. It reports false for any other value of a label.
+func LabelKey(value string) (key string, ok bool) {
+	rest, ok := strings.CutPrefix(value, labelReferencePrefix)
+	key, _, _ = strings.Cut(rest, "#")
+	return key, ok
+}

@@ -1,0 +1,95 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	composetypes "github.com/compose-spec/compose-go/v2/types"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+)
+
+// checkDependencies fails if a container depends on one that has failed. The cluster has those wait that have not
+// started. As in Docker Compose, the verb also waits for the dependencies of those that run.
+func (t *starter) checkDependencies(ctx context.Context, s *snapshot, w *workload) error {
+	if err := s.checkNetwork(w); err != nil {
+		return err
+	}
+	free := true // of those that are started with it
+	for _, m := range filter(w.Services, func(m member) bool { return t.starts(Container{Service: m.Service}) }) {
+		for service, d := range m.DependsOn {
+			other := s.running(service)
+			if other == nil || w.view.Wanted == 0 || !slices.Contains(t.keys, other.key()) && (t.alone || !w.waits()) {
+				continue
+			}
+			met, err := other.meets(service, d.Condition)
+			if err != nil && !d.Optional {
+				return fmt.Errorf("dependency failed to start: %w", err)
+			}
+			if !met && err == nil && d.Condition != composetypes.ServiceConditionStarted && !other.stopped {
+				t.pending = append(t.pending, other.firstName())
+			}
+			free = free && (met || err != nil || other == w)
+		}
+	}
+	for _, pod := range w.current {
+		if t.alone && free && podoptions.Gated(&pod.Spec) {
+			_, err := t.api.CoreV1().Pods(t.Namespace).Patch(ctx, pod.Name, types.StrategicMergePatchType,
+				[]byte(podoptions.LiftGate), metav1.PatchOptions{FieldManager: patcher})
+			if err != nil && !apierrors.IsNotFound(err) {
+				return fmt.Errorf("start pod %s without its dependencies: %w", pod.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// waits tells whether a container of the workload has yet to start.
+func (w *workload) waits() bool {
+	return slices.ContainsFunc(w.currentContainers(), func(c Container) bool { return c.State == Created || c.pending })
+}
+
+// meets tells whether one of the workload's services has reached a condition of depends_on, or fails if it never will.
+func (w *workload) meets(service, condition string) (bool, error) {
+	if w.kind == kindJob && condition == composetypes.ServiceConditionCompletedSuccessfully {
+		if w.view.Failure != "" {
+			return false, notCompleted(w, service)
+		}
+		return w.finished, nil
+	}
+	met := len(w.current) >= int(w.view.Wanted)
+	for _, c := range w.currentOf(service) {
+		if c.pending {
+			return false, nil
+		}
+		switch condition {
+		case composetypes.ServiceConditionHealthy:
+			if err := c.failure(); err != nil {
+				return false, err
+			}
+			met = met && c.State == Running && (c.Health == "" || c.Health == healthy)
+		case composetypes.ServiceConditionCompletedSuccessfully:
+			if c.final && c.ExitCode != 0 {
+				return false, notCompleted(w, service)
+			}
+			met = met && c.final
+		default:
+			met = met && c.State != Created
+		}
+	}
+	return met, nil
+}
+
+func notCompleted(w *workload, service string) error {
+	why := w.view.Failure
+	for _, c := range w.currentContainers() {
+		if c.Service == service && c.ExitCode != 0 {
+			why = fmt.Sprintf("exit %d", c.ExitCode)
+		}
+	}
+	return fmt.Errorf("service %q didn't complete successfully: %s; see `rookery compose logs %[1]s`", service, why)
+}

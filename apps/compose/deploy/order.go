@@ -1,0 +1,186 @@
+package deploy
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/health"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+)
+
+// errTooOld is about a peer that cannot act on a single container.
+var errTooOld = errors.New("a peer is too old to act on a single container: upgrade all peers (`rookery peers` lists them)")
+
+// order has the peer of a container carry out a verb, and does not wait. It returns the order's ID, which is empty if
+// there is nothing to wait for.
+func (p *Project) order(ctx context.Context, c Container, verb podoptions.Verb, request orderwire.Request) (string, error) {
+	request.Container, request.UID = c.Container, c.pod.UID
+	answer, err := p.post(ctx, orderwire.Path(p.Namespace, c.Pod, verb), request)
+	if err != nil && !apierrors.IsNotFound(err) { // the successor of a pod that is gone is ordered when it is seen
+		return "", fmt.Errorf("%s container %s: %w", verb, c.Name, err)
+	}
+	return answer.Order, nil
+}
+
+// orderAnew has the cluster start the containers of a workload in new pods, and does not wait.
+func (p *Project) orderAnew(ctx context.Context, w *workload, verb podoptions.Verb, timeout *int64) error {
+	p.announce([]*workload{w}, "Starting")
+	_, err := p.post(ctx, orderwire.WorkloadPath(p.Namespace, w.kind, w.Name, verb), orderwire.Request{UID: w.UID, Timeout: timeout})
+	if err != nil {
+		return fmt.Errorf("%s container %s: %w", verb, w.firstName(), err)
+	}
+	return nil
+}
+
+// post sends an order. Its error is NotFound only if the object is gone.
+func (p *Project) post(ctx context.Context, path string, request orderwire.Request) (answer orderwire.Answer, _ error) {
+	post := p.api.CoreV1().RESTClient().Post().AbsPath(path).
+		SetHeader("Content-Type", "application/json").SetHeader("Accept", "application/json").Body([]byte(jsonOf(request)))
+	if p.client.DryRun {
+		post = post.Param("dryRun", metav1.DryRunAll)
+	}
+	result := post.Do(ctx)
+	body, _ := result.Raw() // Error has the Status too
+	err := result.Error()
+	if err == nil {
+		err = json.Unmarshal(body, &answer)
+	}
+	if status, refused := errors.AsType[*apierrors.StatusError](err); refused {
+		unknown := apierrors.IsNotFound(err) && (status.ErrStatus.Details == nil || status.ErrStatus.Details.Kind == "")
+		if unknown || status.ErrStatus.Code == http.StatusNotImplemented {
+			err = errTooOld
+		}
+	}
+	return answer, err
+}
+
+// orders are those of one verb, which are given once for each container of each pod, and then followed.
+type orders struct {
+	*Project
+	verb    podoptions.Verb
+	request orderwire.Request
+
+	mu    sync.Mutex
+	given map[place]receipt
+}
+
+// place is a container in one pod.
+type place struct {
+	pod       types.UID
+	container string
+}
+
+// receipt has the IDs of an order and of the one before it, which a watch may still show.
+type receipt struct{ id, before string }
+
+func (p *Project) orders(verb podoptions.Verb, request orderwire.Request) *orders {
+	return &orders{Project: p, verb: verb, request: request, given: map[place]receipt{}}
+}
+
+// give orders those of the containers that have a pod and were not ordered yet, and says so with status unless that is "".
+func (o *orders) give(ctx context.Context, all []Container, status string) error {
+	return each(filter(all, func(c Container) bool { return c.pod != nil && !o.has(c) }), func(_ int, c Container) error {
+		if status != "" {
+			o.progress("Container", c.Name, status)
+		}
+		id, err := o.order(ctx, c, o.verb, o.request)
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.given[place{c.pod.UID, c.Container}] = receipt{id, podoptions.OrderOf(c.pod, c.Container).ID}
+		return err
+	})
+}
+
+func (o *orders) has(c Container) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	_, given := o.given[place{c.pod.UID, c.Container}]
+	return given
+}
+
+// done is [health.OfOrder] for a container that was ordered, or has no pod.
+func (o *orders) done(c Container) (bool, error) {
+	if c.pod == nil || o.client.DryRun {
+		return true, nil
+	}
+	r := o.given[place{c.pod.UID, c.Container}]
+	if r.id == "" || podoptions.OrderOf(c.pod, c.Container).ID == r.before {
+		return r.id == "", nil
+	}
+	done, err := health.OfOrder(c.pod, c.Container, r.id)
+	if err != nil {
+		return done, fmt.Errorf("container %s: %w", c.Name, err)
+	}
+	return done, nil
+}
+
+// Pause freezes the running containers of these services, or of all.
+func (p *Project) Pause(ctx context.Context, services []string) error {
+	return p.freeze(ctx, services, podoptions.VerbPause, "Paused")
+}
+
+// Unpause lets them go on.
+func (p *Project) Unpause(ctx context.Context, services []string) error {
+	return p.freeze(ctx, services, podoptions.VerbUnpause, "Unpaused")
+}
+
+func (p *Project) freeze(ctx context.Context, services []string, verb podoptions.Verb, status string) error {
+	o, said := p.orders(verb, orderwire.Request{}), map[string]bool{}
+	return p.until(ctx, func(s *snapshot) (bool, error) {
+		all := filter(s.containers(services), func(c Container) bool {
+			return !c.OneOff && (c.State == Running || c.State == Paused || c.Unreachable)
+		})
+		if err := o.give(ctx, all, ""); err != nil {
+			return false, err
+		}
+		for _, c := range all {
+			if done, err := o.done(c); !done || err != nil {
+				return false, err
+			}
+			if !said[c.Name] {
+				said[c.Name] = true
+				p.progress("Container", c.Name, status)
+			}
+		}
+		return true, nil
+	})
+}
+
+// Kill sends a signal, such as SIGHUP or 1, to the running containers of these services, or of all. After SIGKILL they
+// stay stopped, and it returns when they have ended.
+func (p *Project) Kill(ctx context.Context, services []string, signal string) error {
+	s, err := p.snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	running := filter(s.containers(services), func(c Container) bool { return c.runs() })
+	switch {
+	case len(running) == 0:
+		p.note("", "no container to kill")
+		return nil
+	case slices.Contains([]string{"KILL", "9"}, strings.TrimPrefix(strings.ToUpper(signal), "SIG")):
+		_, err := p.stop(ctx, p.withCompanions(s, s.units(services, true)), podoptions.VerbKill, nil)
+		return err
+	}
+	return each(running, func(_ int, c Container) error { return p.Signal(ctx, c, signal) })
+}
+
+// Signal sends one to the first process of a container.
+func (p *Project) Signal(ctx context.Context, c Container, signal string) error {
+	_, err := p.order(ctx, c, podoptions.VerbKill, orderwire.Request{Signal: signal})
+	if err == nil {
+		p.progress("Container", c.Name, "Killed")
+	}
+	return err
+}

@@ -1,0 +1,141 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/api/replica"
+	"github.com/rundigitalplatform/rookery/api/replica/keptlayers"
+)
+
+// Scope says which services a verb is for.
+type Scope struct {
+	// Named have to have containers. Without any, the verb is for those of Enabled that have; without these, for all.
+	Named, Enabled []string
+}
+
+// Start starts the containers that were stopped or have ended, each after those that it depends on, and these too.
+func (p *Project) Start(ctx context.Context, scope Scope, wait Wait) error {
+	s, chosen, err := p.existing(ctx, scope)
+	if err != nil {
+		return err
+	}
+	services := servicesOf(chosen)
+	for _, service := range scope.Enabled {
+		if len(scope.Named) == 0 && s.running(service) == nil {
+			p.warn(servicePath(service), "has no container to start: `rookery compose up -d %s` makes one", service)
+		}
+	}
+	for _, u := range chosen {
+		services = slices.AppendSeq(services, maps.Keys(s.needs(u)))
+	}
+	workloads := inOrder(s.selected(services))
+	homes, err := p.beforeStarting(ctx, s, workloads)
+	if err != nil {
+		return err
+	}
+	var started []key
+	for _, w := range workloads {
+		if !w.isActive() && (w.stopped || w.finished) {
+			if err := p.pinToHome(ctx, w, homes); err != nil {
+				return err
+			}
+		}
+		if err := p.start(ctx, w, services, true); err != nil {
+			return err
+		}
+		started = append(started, w.key())
+	}
+	t := p.starter(s, started, wait)
+	t.services = services
+	return t.run(ctx)
+}
+
+// existing returns the units of a scope. It is an error if the project has none, or a named service.
+func (p *Project) existing(ctx context.Context, scope Scope) (*snapshot, []unit, error) {
+	s, err := p.snapshot(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, service := range scope.Named {
+		if s.running(service) == nil {
+			return nil, nil, fmt.Errorf("service %q has no container to start: `rookery compose up -d %[1]s` makes one", service)
+		}
+	}
+	if len(s.workloads) == 0 {
+		return nil, nil, fmt.Errorf("project %s has no container to start: `rookery compose up -d` makes them", p.Name)
+	}
+	if len(scope.Named) > 0 {
+		return s, s.units(scope.Named, false), nil
+	}
+	return s, s.units(scope.Enabled, false), nil
+}
+
+// beforeStarting checks the names of the workloads that do not run, and returns the project's homes if one of them gets
+// new pods.
+func (p *Project) beforeStarting(ctx context.Context, s *snapshot, all []*workload) (compose.Homes, error) {
+	idle := filter(all, func(w *workload) bool { return !w.isActive() })
+	if err := p.checkStart(ctx, s, namesOf(idle...)); err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(idle, func(w *workload) bool { return w.stopped || w.finished }) {
+		return nil, nil
+	}
+	return p.rememberHomes(ctx, s)
+}
+
+// start has those containers of these services run that do not, and does not wait. With inOrder, the cluster has each
+// wait for its dependencies.
+func (p *Project) start(ctx context.Context, w *workload, services []string, inOrder bool) error {
+	switch {
+	case w.stopped, w.kind == kindJob && (w.finished || len(w.pods) > 0 && !w.isActive()): // its status may lag
+		return p.orderAnew(ctx, w, podoptions.VerbStart, nil)
+	case w.kind == kindJob && w.blockedOnPeer(): // the cause may be mended
+		return p.orderAnew(ctx, w, podoptions.VerbRestart, nil)
+	case w.kind == kindJob:
+		return nil
+	}
+	all := filter(w.currentContainers(), func(c Container) bool { return slices.Contains(services, c.Service) })
+	if err := p.release(ctx, w, services, all); err != nil {
+		return err
+	}
+	waits := func(c Container) bool {
+		return c.final || c.order.Halts() || c.hookFailure() != nil || c.blockedOnPeer()
+	}
+	return p.orders(podoptions.VerbStart, orderwire.Request{AfterDependencies: inOrder}).give(ctx, filter(all, waits), "Starting")
+}
+
+// release lets the next pods of a workload run these services, although a user has stopped them. An order does that for
+// the containers that get one.
+func (p *Project) release(ctx context.Context, w *workload, services []string, ordered []Container) error {
+	labels := map[string]any{}
+	for label, number := range replica.Halted(w) {
+		for _, m := range w.Services {
+			has := func(c Container) bool { return c.Service == m.Service && c.Index == number && c.order.Halts() }
+			if label == replica.HaltedLabel(m.Container, number) && slices.Contains(services, m.Service) && !slices.ContainsFunc(ordered, has) {
+				labels[label] = nil
+			}
+		}
+	}
+	if len(labels) == 0 {
+		return nil
+	}
+	return p.patch(ctx, w.key(), labels, "metadata", "labels")
+}
+
+// dropLayers has the next pods of a workload begin from their images, if an earlier version has stopped it.
+func (p *Project) dropLayers(ctx context.Context, w *workload) error {
+	if w.Annotations[keptlayers.Annotation] == "" {
+		return nil
+	}
+	return p.patch(ctx, w.key(), nil, "metadata", "annotations", keptlayers.Annotation)
+}
+
+// now differs for two restarts within a second.
+func now() string { return time.Now().UTC().Format(time.RFC3339Nano) }

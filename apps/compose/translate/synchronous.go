@@ -1,0 +1,114 @@
+package translate
+
+import (
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/api/claimref"
+	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// synchronies is the step that annotates the planned claims as x-rookery.synchronous says. It runs when all is mounted:
+// unlike the keys of [claimExtension], this one does not change what becomes of a mount.
+type synchronies struct {
+	*translation
+	claims []*v1.PersistentVolumeClaim
+}
+
+// synchronyWish is a value of the key, for the volume of a mount; "": it is not given.
+type synchronyWish struct {
+	user        user
+	path, value string
+}
+
+func (t *translation) synchronize(wishes []synchronyWish) {
+	s := synchronies{translation: t}
+	for _, object := range t.plan.Objects {
+		if claim, is := object.(*v1.PersistentVolumeClaim); is {
+			s.claims = append(s.claims, claim)
+		}
+	}
+	for _, w := range wishes {
+		if w.value != "" {
+			s.grant(w.user, w.path+"."+extensionKey+".synchronous", w.value)
+		}
+	}
+}
+
+func (s synchronies) grant(u user, key, value string) {
+	wanted, err := volume.ParseSynchrony(value)
+	if err != nil {
+		s.refuse(key, "%q is not understood: %v", value, err)
+		return
+	}
+	name := u.claimName()
+	claims := slices.DeleteFunc(slices.Clone(s.claims), func(c *v1.PersistentVolumeClaim) bool {
+		return c.Name != name && !u.isAnonymous(c)
+	})
+	if len(claims) == 0 && name != "" {
+		s.refuse(key, "the claim %s is not this project's: remove the key, and use `rookery volumes synchronous`", name)
+	} else if len(claims) == 0 && wanted != "" {
+		s.refuse(key, "only a replicated volume can be synchronous, and %s is not in one%s", u.mount.Target, s.whyNoVolume(u))
+	}
+	for _, claim := range claims {
+		if other := claim.Annotations[volume.SynchronousAnnotation]; other != "" && other != value {
+			s.refuse(key, "%s is %s here and %s elsewhere: set it once", alias.InProject(claim), value, other)
+		} else if wanted != "" {
+			s.check(key, claim, wanted)
+		}
+		claim.Annotations[volume.SynchronousAnnotation] = value
+	}
+}
+
+// check refuses a claim that cannot be synchronous. `up` looks up the classes that are not built in.
+func (s synchronies) check(key string, claim *v1.PersistentVolumeClaim, wanted lifecycle.Synchrony) {
+	old := s.site.Claims[claim.Name]
+	isNew := old == nil || old.Annotations[volume.SynchronousAnnotation] != string(wanted)
+	switch {
+	case volume.BuiltInKind(claim) == volume.KindLocal:
+		s.refuse(key, "only a replicated volume can be synchronous, and %s has the class local", alias.InProject(claim))
+	case wanted == lifecycle.Strict && len(s.site.Peers) == 1:
+		s.refuse(key, "strict acknowledges no write without a copy, and there is no second peer: add one, or write true")
+	case isNew:
+		s.refuseOldPeers(key)
+	}
+}
+
+// refuseOldPeers is for a volume that becomes synchronous. One that is so already must not keep its project from updates.
+func (t *translation) refuseOldPeers(key string) {
+	if err := volume.CheckSynchronous(t.site.Nodes); err != nil {
+		t.refuse(key, "%v", err)
+	}
+}
+
+// whyNoVolume ends the message about a mount that has no claim.
+func (s synchronies) whyNoVolume(u user) string {
+	if stays := s.folderOf(u).Stays; stays != "" {
+		return " (" + stays + ")"
+	} else if u.relative() != "" {
+		return ": add `class: replicated` to get one"
+	}
+	return ": remove the key, or use a named volume without driver_opts"
+}
+
+// claimName is the claim that is mounted at the target; "": none is.
+func (u user) claimName() string {
+	for _, vm := range u.container.VolumeMounts {
+		for _, v := range u.pod.template.Spec.Volumes {
+			if vm.MountPath == u.mount.Target && vm.Name == v.Name {
+				return claimref.Named(&v)
+			}
+		}
+	}
+	return ""
+}
+
+// isAnonymous tells whether a claim is the mount's anonymous volume, of any replica.
+func (u user) isAnonymous(claim *v1.PersistentVolumeClaim) bool {
+	return claim.Labels[compose.ClaimLabel] == compose.AnonymousClaim &&
+		claim.Annotations[compose.SourceAnnotation] == u.mount.owner.Name+":"+u.mount.Target
+}

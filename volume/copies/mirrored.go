@@ -1,0 +1,169 @@
+package copies
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/volume/journal"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// mirrored are the journals that this peer has of other peers' synchronous volumes.
+type mirrored struct {
+	job
+	sessions sync.WaitGroup
+
+	mu    sync.Mutex
+	store *journal.Store  // nil: it has not been read
+	life  context.Context // nil while the copier does not run
+}
+
+// open returns the store, which is read when it is first needed.
+func (m *mirrored) open() (store *journal.Store, err error) {
+	if store = m.opened(); store != nil {
+		return store, nil
+	}
+	room := m.cfg.LocalRoom
+	if room == nil {
+		room = func() (int64, error) { return math.MaxInt64, nil }
+	}
+	if store, err = journal.OpenStore(filepath.Join(m.cfg.Dir, "journal"), room); err != nil {
+		return nil, err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.store == nil {
+		m.store = store
+	}
+	return m.store, nil
+}
+
+func (m *mirrored) opened() *journal.Store {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.store
+}
+
+// run takes sessions until ctx ends, and returns when they have.
+func (m *mirrored) run(ctx context.Context) {
+	m.mu.Lock()
+	m.life = ctx
+	m.mu.Unlock()
+	<-ctx.Done()
+	m.mu.Lock()
+	m.life = nil
+	m.mu.Unlock()
+	m.sessions.Wait()
+}
+
+func headsOf(v *lifecycle.View) journal.Heads {
+	heads := journal.Heads{}
+	for name, l := range v.Local {
+		if l.Head.Snapshot != "" {
+			heads[name] = l.Head
+		}
+	}
+	return heads
+}
+
+// describe sets [lifecycle.Local.Changes] of the volumes that this peer is to go on with.
+func (m *mirrored) describe(v *lifecycle.View) {
+	store, heads := m.opened(), sync.OnceValue(func() journal.Heads { return headsOf(v) })
+	for i := range v.Records {
+		r := &v.Records[i]
+		if l, has := v.Local[r.Name]; has && r.Primary() == v.Self && !l.Writable {
+			// A store that cannot be read may have some: the replay says so.
+			l.Changes = store == nil && r.Synchronous != "" || store != nil && !store.Unused() && store.Has(heads(), r.Name)
+			v.Local[r.Name] = l
+		}
+	}
+}
+
+// trim tells the store of this peer's heads.
+func (m *mirrored) trim() error {
+	store := m.opened()
+	if store == nil || store.Unused() {
+		return nil
+	}
+	var heads journal.Heads
+	synced, needed := false, map[string]bool{}
+	m.inspect(func(v *lifecycle.View) {
+		heads, synced = headsOf(v), v.Synced
+		for _, r := range v.Records {
+			_, has := heads[r.Name]
+			needed[r.Name] = !r.Ending && (has || r.Primary() == v.Self || slices.Contains(r.Copies, v.Self))
+		}
+	})
+	return store.Trim(heads, func(name string) bool { return synced && !needed[name] })
+}
+
+// replay implements [ledger.Disk].
+func (m *mirrored) replay(ctx context.Context, name, dir string) error {
+	store, err := m.open()
+	if err != nil {
+		return err
+	}
+	var heads journal.Heads
+	m.inspect(func(v *lifecycle.View) { heads = headsOf(v) })
+	return store.Replay(ctx, heads, name, dir)
+}
+
+// receive is the other end of [remote.connect]. It returns an error only if it has not answered.
+func (m *mirrored) receive(w http.ResponseWriter, r *http.Request) error {
+	volumes := r.URL.Query()["volume"]
+	if r.Header.Get("Upgrade") != journalProtocol || len(volumes) == 0 {
+		return errors.New("a journal needs volumes, and an upgrade to " + journalProtocol)
+	}
+	for _, name := range volumes {
+		if err := m.soon(r.Context(), func(v *lifecycle.View) error { return lifecycle.Receivable(v, name) }); err != nil {
+			return err
+		}
+	}
+	store, err := m.open()
+	if err == nil {
+		err = store.Admits()
+	}
+	if errors.Is(err, syscall.ENOSPC) { // so that another peer gets the copy
+		m.remember(func(memory lifecycle.Memories) { memory.Of(volumes[0]).NoRoom = m.now() })
+		m.Changed()
+	}
+	if err != nil {
+		return err
+	}
+	life := m.enter()
+	if life == nil {
+		return errors.New("this peer is being stopped")
+	}
+	defer m.sessions.Done()
+	conn, _, err := http.NewResponseController(w).Hijack() // the primary sends nothing before the answer
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(life, func() { conn.Close() })()
+	defer m.Changed()
+	err = store.Receive(conn, volumes, func() error {
+		m.Changed() // the store needs the heads
+		_, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+journalProtocol+"\r\n\r\n")
+		return errors.Join(err, conn.SetDeadline(time.Time{}))
+	})
+	m.cfg.Log.Debug("the journal of volumes has ended", "volumes", volumes, "err", err)
+	return nil
+}
+
+// enter counts a session, and returns for how long it may last; nil: not at all.
+func (m *mirrored) enter() context.Context {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.life != nil {
+		m.sessions.Add(1)
+	}
+	return m.life
+}

@@ -1,0 +1,42 @@
+package journalfs
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/volume/journal/gate"
+)
+
+// Serve makes this process the gate of a peer's synchronous volumes, which it mounts in a directory. The daemon connects
+// to a socket that listens. It returns when it has no volume and no connection left, and the process has to exit then.
+func Serve(socket *os.File, dir string) error {
+	signal.Ignore(unix.SIGPIPE, unix.SIGHUP)
+	unix.Umask(0)
+	listener, err := net.FileListener(socket)
+	if err := errors.Join(err, socket.Close()); err != nil {
+		return fmt.Errorf("listen for the daemon: %w", err)
+	}
+	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
+	idle := make(chan struct{})
+	g := gate.New(dir, mounter(log), sync.OnceFunc(func() { close(idle) }))
+	go func() {
+		for {
+			if conn, err := listener.Accept(); err == nil {
+				go g.Serve(conn)
+			} else { // as a rule, programs have all its descriptors: their files must stay open
+				log.Warn("the daemon cannot be answered", "err", err)
+				time.Sleep(time.Second)
+			}
+		}
+	}()
+	<-idle
+	return nil
+}
