@@ -67,13 +67,13 @@ bin/.inputs/%: always | deps-go
 	@mkdir -p $(@D) && go list -deps -f '$(INPUTS)' ./$* | sed 's|^$(CURDIR)/||' | xargs -d '\n' sha256sum go.mod go.sum >$@.$$$$ && \
 	  if cmp -s $@.$$$$ $@; then rm $@.$$$$; else mv $@.$$$$ $@; fi
 
-PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard internal/dockersocket internal/filetools internal/mount internal/passkey,cmd/rookery/$p/$(notdir $p).zst)
+EMBEDDED := $(patsubst %,cmd/rookery/embedded/programs/%.zst,kubectl delivery witness trial guard wireguard dockersocket filetools mount passkey)
 
 # The same for the version: a commit or a tag changes it, and none of those files.
 bin/.version: always
 	@mkdir -p $(@D) && cmp -s - $@ <<<'$(VERSION)' || echo '$(VERSION)' >$@
 
-bin/.inputs/cmd/rookery: $(PACKED) admin/console/dist/index.html.gz
+bin/.inputs/cmd/rookery: $(EMBEDDED) admin/console/dist/index.html.gz
 bin/rookery: bin/.inputs/cmd/rookery bin/.version
 	$(GO) build -ldflags '$(STAMP)' -o $@ ./cmd/rookery
 	ln -sf rookery bin/kubectl
@@ -89,54 +89,10 @@ npm: admin/console/node_modules/.package-lock.json
 admin/console/node_modules/.package-lock.json: admin/console/package-lock.json
 	cd admin/console && npm ci --ignore-scripts
 
-# kubectl is compiled apart, so that the daemon has none of its memory.
-cmd/rookery/kubectl/kubectl.zst: bin/.inputs/cmd/kubectl
-	$(GO) build -ldflags '$(STAMP)' -o bin/.kubectl ./cmd/kubectl
-	zstd -q -12 -f bin/.kubectl -o $@ && rm bin/.kubectl
-
-# So is the program for Sources, bundles and Helm.
-cmd/rookery/delivery/delivery.zst: bin/.inputs/cmd/delivery
-	$(GO) build -ldflags '$(STAMP)' -o bin/.delivery ./cmd/delivery
-	zstd -q -12 -f bin/.delivery -o $@ && rm bin/.delivery
-
-# So is the witness, for machines that have little.
-cmd/rookery/witness/witness.zst: bin/.inputs/cmd/witness
-	$(GO) build -ldflags '-s -w' -o bin/.witness ./cmd/witness
-	zstd -q -12 -f bin/.witness -o $@ && rm bin/.witness
-
-# And the container of the trial pod, which becomes an image.
-cmd/rookery/trial/trial.zst: bin/.inputs/cmd/trial
-	$(GO) build -ldflags '-s -w' -o bin/.trial ./cmd/trial
-	zstd -q -12 -f bin/.trial -o $@ && rm bin/.trial
-
-# And the sidecar that serves docker.sock, which becomes one too.
-cmd/rookery/internal/dockersocket/dockersocket.zst: bin/.inputs/cmd/dockersocket
-	$(GO) build -ldflags '-s -w' -o bin/.dockersocket ./cmd/dockersocket
-	zstd -q -12 -f bin/.dockersocket -o $@ && rm bin/.dockersocket
-
-# And what `compose cp` runs in a container.
-cmd/rookery/internal/filetools/filetools.zst: bin/.inputs/cmd/filetools
-	$(GO) build -ldflags '-s -w' -o bin/.filetools ./cmd/filetools
-	zstd -q -12 -f bin/.filetools -o $@ && rm bin/.filetools
-
-# And the two processes that outlive the daemon: the fencing guard, and userspace WireGuard.
-cmd/rookery/guard/guard.zst: bin/.inputs/cmd/guard
-	$(GO) build -ldflags '-s -w' -o bin/.guard ./cmd/guard
-	zstd -q -12 -f bin/.guard -o $@ && rm bin/.guard
-
-cmd/rookery/wireguard/wireguard.zst: bin/.inputs/cmd/wireguard
-	$(GO) build -ldflags '-s -w' -o bin/.wireguard ./cmd/wireguard
-	zstd -q -12 -f bin/.wireguard -o $@ && rm bin/.wireguard
-
-# And both ends of a mounted volume.
-cmd/rookery/internal/mount/mount.zst: bin/.inputs/cmd/mount
-	$(GO) build -ldflags '-s -w' -o bin/.mount ./cmd/mount
-	zstd -q -12 -f bin/.mount -o $@ && rm bin/.mount
-
-# And what verifies passkeys.
-cmd/rookery/internal/passkey/passkey.zst: bin/.inputs/cmd/passkey
-	$(GO) build -ldflags '-s -w' -o bin/.passkey ./cmd/passkey
-	zstd -q -12 -f bin/.passkey -o $@ && rm bin/.passkey
+# The programs that rookery carries. Only kubectl and delivery report a version.
+$(EMBEDDED): cmd/rookery/embedded/programs/%.zst: bin/.inputs/cmd/%
+	$(GO) build -ldflags '$(if $(filter kubectl delivery,$*),$(STAMP),-s -w)' -o bin/.$* ./cmd/$*
+	zstd -q -12 -f bin/.$* -o $@ && rm bin/.$*
 
 bin/lab: bin/.inputs/test/lab/labcmd
 	$(GO) build -ldflags '-s -w' -o $@ ./test/lab/labcmd
@@ -457,4 +413,4 @@ bin/nfpm:
 	GOBIN=$(CURDIR)/bin go install $(NFPM)
 
 clean:
-	rm -rf bin $(PACKED) admin/console/dist/*.gz admin/console/node_modules
+	rm -rf bin $(EMBEDDED) admin/console/dist/*.gz admin/console/node_modules

@@ -1,7 +1,10 @@
 // Package configs has the files that a peer is installed with.
 package configs
 
-import _ "embed"
+import (
+	_ "embed"
+	"time"
+)
 
 // Unit is the service of systemd, for a program in /usr/local/bin.
 //
@@ -17,3 +20,13 @@ var PodmanLog string
 //
 //go:embed logind.conf
 var Logind string
+
+// The time limits of a shutdown.
+const (
+	// MaxGrace limits the grace period of a pod when its machine stops.
+	MaxGrace = 2 * time.Minute
+	// ShutdownDelay is InhibitDelayMaxSec in [Logind]. It is enough to stop all pods and to flush the volumes once.
+	ShutdownDelay = 3 * time.Minute
+	// StopTimeout is TimeoutStopSec in [Unit]. It adds a second flush and the daemon's exit.
+	StopTimeout = ShutdownDelay + 20*time.Second
+)

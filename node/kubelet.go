@@ -11,7 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/component-base/metrics/legacyregistry"
 
-	"github.com/rundigitalplatform/rookery/node/usage/exposition"
+	"github.com/rundigitalplatform/rookery/node/usage"
 )
 
 // kubelet adds what else a kubelet answers and people ask for, by
@@ -53,7 +53,7 @@ func (a *Agent) kubelet(mux *http.ServeMux) {
 
 // probeMetrics tells how often which probe of the running containers had which result.
 func (a *Agent) probeMetrics(w http.ResponseWriter, _ *http.Request) {
-	var t exposition.Text
+	var t usage.Exposition
 	t.Metric("prober_probe_total", "Cumulative number of a liveness, readiness or startup probe for a container by result.", "counter", func(add func(float64, ...string)) {
 		for _, worker := range a.allWorkers() {
 			worker.mu.Lock()

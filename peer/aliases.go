@@ -23,7 +23,7 @@ type Backups = schedule.Settings
 const AllVolumes = take.AllVolumes
 
 // VolumesOf is [take.VolumesOf] for volumes as the admin API lists them.
-func VolumesOf(claims []string, all []admin.Volume) ([]backup.Volume, error) {
+func VolumesOf(claims []string, all []adminapi.Volume) ([]backup.Volume, error) {
 	return take.VolumesOf(claims, volumes.ForBackup(all))
 }
 

@@ -69,7 +69,7 @@ type Config struct {
 	// Settings lets the daemon follow the site's stored settings. nil: it ignores them.
 	Settings *siteconfig.Daemon
 	// Diagnosis is the daemon's settings, versions and log, for a report.
-	Diagnosis func(context.Context) admin.Diagnosis
+	Diagnosis func(context.Context) adminapi.Diagnosis
 	// WireGuard is the command that carries packets where the kernel has no WireGuard.
 	WireGuard []string
 	// Guard is the command that kills pods when this peer is cut off, with a directory behind it.

@@ -10,30 +10,26 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/routes/access"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/peer/routes/consoleapi"
-	"github.com/rundigitalplatform/rookery/peer/routes/consoleapi/maintenance"
-	"github.com/rundigitalplatform/rookery/peer/routes/consoleapi/namespaced"
-	"github.com/rundigitalplatform/rookery/peer/routes/consoleapi/sourceverbs"
-	"github.com/rundigitalplatform/rookery/peer/routes/consoleapi/stopped"
 	"github.com/rundigitalplatform/rookery/peer/routes/users"
 	"github.com/rundigitalplatform/rookery/volume/mounts"
 )
 
 // consoleRoutes answers the routes that the console needs beside the Kubernetes API, and leaves the rest to own.
-func consoleRoutes(p *Peer, own *admin.Server, off switchoff.Site) http.Handler {
+func consoleRoutes(p *Peer, own *adminapi.Server, off switchoff.Site) http.Handler {
 	mux, as := http.NewServeMux(), caller.New(p.api)
 	mux.Handle("/", own.Handler())
 
 	// What administrators see of the cluster, for one namespace; updates.
-	namespaced.New(as, namespaced.Cluster{
+	consoleapi.NewNamespaced(as, consoleapi.Cluster{
 		Problems: p.monitor.Status, History: p.monitor.History, Usage: own.Usage, Crashes: own.Crashes,
 		Volumes: own.Volumes.List, Namespaces: p.api.Informers().Core().V1().Namespaces().Lister(),
 	}).Register(mux)
-	updates.New(as).Register(mux)
+	consoleapi.NewUpdates(as).Register(mux)
 
 	// Compose projects.
 	mux.Handle(dockerwire.Prefix, p.docker)
 	newErrands(p, as).Register(mux)
-	stopped.Routes{Allowed: as.Allowed, Nodes: p.api.Informers().Core().V1().Nodes().Lister(), Do: p.remote.Do}.Register(mux)
+	consoleapi.Stopped{Allowed: as.Allowed, Nodes: p.api.Informers().Core().V1().Nodes().Lister(), Do: p.remote.Do}.Register(mux)
 
 	// Volumes and backups.
 	p.operations.routes.Register(mux)
@@ -42,9 +38,9 @@ func consoleRoutes(p *Peer, own *admin.Server, off switchoff.Site) http.Handler 
 	p.volumes.Mounts.Register(mux, mounts.Access{Allowed: as.Allowed, IsAdmin: access.IsAdmin})
 
 	// Machines, Sources and alerts.
-	maintenance.New(as, own.Volumes.List, leaderWithout(p, node.DrainsFeature)).Register(mux)
+	consoleapi.NewMaintenance(as, own.Volumes.List, leaderWithout(p, node.DrainsFeature)).Register(mux)
 	off.Register(mux)
-	sourceverbs.Register(mux, as)
+	consoleapi.RegisterSources(mux, as)
 
 	users.Register(mux, as, p.api, users.Site{Peers: p.roster.Consoles, Names: func() ([]string, error) { return siteNames(p) }})
 	if p.settings != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/console"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/keyring"
-	"github.com/rundigitalplatform/rookery/peer/docker"
 	"github.com/rundigitalplatform/rookery/peer/images"
 	"github.com/rundigitalplatform/rookery/peer/routes/access"
 	"github.com/rundigitalplatform/rookery/peer/routes/bundles"
@@ -21,7 +20,7 @@ import (
 // composeFront makes the HTTP server, Docker's API and the kubelet's port.
 func (p *Peer) composeFront() {
 	p.server = &front.Server{Peer: p.port.VerifyPeer, User: p.api.User, Log: p.log}
-	p.docker = docker.New(p.api, p.log.With("component", "docker"))
+	p.docker = newDockerServer(p.api, p.log.With("component", "docker"))
 	p.kubelet = &front.Kubelet{
 		Self: p.id.Name(), Port: p.cfg.Ports.Kubelet, Server: p.server, Certificate: p.id.GetCertificate,
 		Handler: p.api.Kubelet(p.id.Name(), p.agent.Handler()), Sockets: p.machine.Sockets,
@@ -31,16 +30,16 @@ func (p *Peer) composeFront() {
 // serve answers HTTP on the peer port until ctx ends.
 func (p *Peer) serve(ctx context.Context) error {
 	tokens := cluster.NewTokens(p.store, p.id.Pin)
-	own := &admin.Server{
+	own := &adminapi.Server{
 		Self: p.id.Name(), Tokens: tokens, Registry: p.registry, Peers: p.roster.Info, Problems: p.monitor.Handler(),
 		Secrets: p.keys, CA: p.authorities.Rotator(), Gossip: p.gossipKey, Alerts: p.alerts.Alerter,
 		Backup: p.taker.Take, Volumes: p.volumes.Admin(), History: p.history.Admin(),
 		TryPod: p.agent.TryPod, Answers: p.rollouts.Counted, Log: p.log.With("component", "http"),
 
-		Status:  func(ctx context.Context) admin.Status { return statusOf(ctx, p) },
+		Status:  func(ctx context.Context) adminapi.Status { return statusOf(ctx, p) },
 		Address: func() string { return p.addresses.ForJoin(p.cfg.Ports.API) },
-		Net:     admin.Net{Service: p.netcheck.Service, Check: p.netcheck.Check},
-		Images: admin.Images{
+		Net:     adminapi.Net{Service: p.netcheck.Service, Check: p.netcheck.Check},
+		Images: adminapi.Images{
 			Load: p.agent.LoadImage, List: images.List(p.id.Name(), p.agent), Newer: p.imageUpdates.Newer, Spool: p.cfg.DataDir,
 			Open: imagesForBackup(p).Open,
 		},

@@ -58,9 +58,9 @@ func lanStrangers(p *Peer) func(context.Context, []netip.Addr) (map[netip.Addr]s
 }
 
 // lanProblems are those of the addresses that this peer and its pods have on LANs.
-func lanProblems(p *Peer) func() []admin.Problem {
+func lanProblems(p *Peer) func() []adminapi.Problem {
 	lister := p.api.Informers().Core().V1().Pods().Lister()
-	return func() (all []admin.Problem) {
+	return func() (all []adminapi.Problem) {
 		n, can := p.network.(onLANs)
 		if !can {
 			return nil
@@ -68,7 +68,7 @@ func lanProblems(p *Peer) func() []admin.Problem {
 		if c := n.AddressConflict(); c != nil {
 			what := fmt.Sprintf("the device with the MAC address %s also uses the peer's address %s, "+
 				"so clients and other peers reach either one", c.MAC, c.Address)
-			all = append(all, admin.OnPeer(p.id.Name(), "conflict/"+c.Address.String(), admin.Critical, what, announce.RivalCure))
+			all = append(all, adminapi.OnPeer(p.id.Name(), "conflict/"+c.Address.String(), adminapi.Critical, what, announce.RivalCure))
 		}
 		faults := n.LANFaults()
 		if len(faults) == 0 {
@@ -78,12 +78,12 @@ func lanProblems(p *Peer) func() []admin.Problem {
 		for _, pod := range pods {
 			if f := faults[string(pod.UID)]; f != nil {
 				what := fmt.Sprintf("the LAN does not reach pod %s/%s at %s: %s", pod.Namespace, pod.Name, f.Address, f.What)
-				problem := admin.OnPeer(p.id.Name(), "lan-address/"+f.Address.String(), admin.Critical, what, f.Do)
-				problem.Object = admin.Object{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name}
+				problem := adminapi.OnPeer(p.id.Name(), "lan-address/"+f.Address.String(), adminapi.Critical, what, f.Do)
+				problem.Object = adminapi.Object{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name}
 				all = append(all, problem)
 			}
 		}
-		slices.SortFunc(all, func(a, b admin.Problem) int { return cmp.Compare(a.ID, b.ID) })
+		slices.SortFunc(all, func(a, b adminapi.Problem) int { return cmp.Compare(a.ID, b.ID) })
 		return all
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/network/ingress/gateway"
 	"github.com/rundigitalplatform/rookery/node/fence"
 	"github.com/rundigitalplatform/rookery/node/fence/lease"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
+	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
 // lead is a term of leadership: it returns when ctx, and with it the term, ends. New term, new objects: nothing here
@@ -112,7 +112,7 @@ func (p *Peer) runVoters(ctx context.Context) error {
 		Self: p.id.Name(), Raft: p.store.Raft(), Writable: p.store.Writable, Log: p.log.With("component", "cluster"),
 		Records: p.roster.VoterRecords, Members: p.roster.VoterMembers, Forget: p.registry.Forget,
 	})
-	return wake.On(ctx, p.store, []string{cluster.PeersPrefix}, func(ctx context.Context, records <-chan struct{}) error {
+	return raftstore.OnChange(ctx, p.store, []string{cluster.PeersPrefix}, func(ctx context.Context, records <-chan struct{}) error {
 		return r.Run(ctx, records, members)
 	})
 }

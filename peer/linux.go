@@ -14,7 +14,6 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/network"
-	"github.com/rundigitalplatform/rookery/network/metered"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/node/fence"
@@ -66,7 +65,7 @@ func (linuxPackets) Open(cfg network.Config, self string, changed func()) (PodNe
 	if err != nil {
 		return nil, nil, err
 	}
-	measured := metered.New(pods)
+	measured := network.NewMetered(pods)
 	legacyregistry.Registerer().MustRegister(measured)
 	return measured, network.NewProber(pods, self, changed), nil
 }

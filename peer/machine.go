@@ -87,8 +87,8 @@ type Mounts interface {
 }
 
 // gateOf is the journal process of a machine. [Mounts] without FUSE have one of their own.
-func gateOf(m Mounts, process gate.Process) mirror.Gate {
-	if own, has := m.(interface{ Gate() mirror.Gate }); has {
+func gateOf(m Mounts, process gate.Process) relay.Gate {
+	if own, has := m.(interface{ Gate() relay.Gate }); has {
 		return own.Gate()
 	}
 	return process
@@ -97,7 +97,7 @@ func gateOf(m Mounts, process gate.Process) mirror.Gate {
 // Folders are the live folders of a machine. [folders.Manager] has the contracts.
 type Folders interface {
 	Run(context.Context) error
-	Problems() []admin.Problem
+	Problems() []adminapi.Problem
 }
 
 // Packets are the machine's devices, routes and packet rules. Package network has the contracts.

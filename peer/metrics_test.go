@@ -10,8 +10,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/status/monitor"
 	"github.com/rundigitalplatform/rookery/dnsserver"
+	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/ingress"
-	"github.com/rundigitalplatform/rookery/network/metered"
 	"github.com/rundigitalplatform/rookery/network/policy"
 	"github.com/rundigitalplatform/rookery/network/refused"
 	"github.com/rundigitalplatform/rookery/peer/metrics"
@@ -22,7 +22,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	descs := make(chan *prometheus.Desc, 100)
 	for _, c := range []prometheus.Collector{
 		metrics.New(metrics.Config{}), dnsserver.NewMetrics(), ingress.NewMetrics(), refused.New(refused.Config{}),
-		&policy.Controller{}, metered.New(nil), &monitor.Monitor{},
+		&policy.Controller{}, network.NewMetered(nil), &monitor.Monitor{},
 	} {
 		c.Describe(descs)
 	}

@@ -61,10 +61,10 @@ func rehearsalRoutes(p *Peer) rehearsal.Routes {
 }
 
 // statusOf is this peer's answer to `rookery status`.
-func statusOf(ctx context.Context, p *Peer) admin.Status {
+func statusOf(ctx context.Context, p *Peer) adminapi.Status {
 	s := p.collector.Status(ctx, p.monitor)
 	if p.rehearsal != nil {
-		s.Rehearsal = &admin.Rehearsal{Made: p.rehearsal.Made}
+		s.Rehearsal = &adminapi.Rehearsal{Made: p.rehearsal.Made}
 	}
 	return s
 }

@@ -26,11 +26,8 @@ import (
 	"github.com/rundigitalplatform/rookery/network/refused"
 	"github.com/rundigitalplatform/rookery/network/services"
 	"github.com/rundigitalplatform/rookery/peer/alerting"
-	"github.com/rundigitalplatform/rookery/peer/alerting/feed"
-	"github.com/rundigitalplatform/rookery/peer/docker"
 	"github.com/rundigitalplatform/rookery/peer/routes/front"
 	"github.com/rundigitalplatform/rookery/peer/sitesettings"
-	"github.com/rundigitalplatform/rookery/peer/uplink"
 )
 
 // outward are the parts that answer others: clients of Services, and people. They are made once the pod network is up,
@@ -50,10 +47,10 @@ type outward struct {
 	collector *collect.Collector
 	monitor   *monitor.Monitor
 	alerts    *alerting.Alerts
-	alertFeed feed.Feed
+	alertFeed alerting.Feed
 	server    *front.Server
 	kubelet   *front.Kubelet
-	docker    *docker.Server
+	docker    *dockerServer
 }
 
 // composeServices makes what leads to pods: DNS, the ingress proxy, the rules of Services, addresses on the LAN.
@@ -130,7 +127,7 @@ func (p *Peer) newDNS(source *dnsserver.Kube) (*dnsserver.Server, error) {
 	}
 	if p.rehearsal == nil { // a copy of the site raises no alarm about the spare machine's network
 		nodes := p.api.Informers().Core().V1().Nodes().Lister()
-		cfg.Internet = uplink.Record{Self: p.id.Name(), Nodes: nodes, Client: p.client.CoreV1().Nodes()}
+		cfg.Internet = uplinkRecord{Self: p.id.Name(), Nodes: nodes, Client: p.client.CoreV1().Nodes()}
 	}
 	cfg.Metrics = dnsserver.NewMetrics()
 	p.machine.Metrics.MustRegister(cfg.Metrics)

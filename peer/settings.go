@@ -62,9 +62,9 @@ func refusePublished(port string, services []*corev1.Service) error {
 
 func settingsStore(p *Peer) siteconfig.Store { return siteconfig.Store{Store: p.store, Keys: p.keys} }
 
-func settingsProblems(p *Peer) func() []admin.Problem {
+func settingsProblems(p *Peer) func() []adminapi.Problem {
 	if p.settings == nil {
-		return func() []admin.Problem { return nil }
+		return func() []adminapi.Problem { return nil }
 	}
 	return p.settings.Problems
 }

@@ -52,9 +52,9 @@ func newErrands(p *Peer, as *caller.Caller) *errands.Routes {
 }
 
 // unfollowedSources is asked on every peer, since the leader that it is about knows nothing of Sources.
-func unfollowedSources(p *Peer) func() []admin.Problem {
+func unfollowedSources(p *Peer) func() []adminapi.Problem {
 	tooOld := leaderWithout(p, node.SourcesFeature)
-	return func() []admin.Problem {
+	return func() []adminapi.Problem {
 		leader := tooOld()
 		if leader == "" {
 			return nil

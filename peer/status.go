@@ -24,7 +24,6 @@ import (
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/peer/alerting"
-	"github.com/rundigitalplatform/rookery/peer/alerting/feed"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -45,7 +44,7 @@ func (p *Peer) composeStatus() error {
 		Leader: p.store.Leader, Alive: p.live.Alive, Admin: p.remote.Admin, Log: p.log.With("component", "alerts"),
 		Sources: p.sources.Sources, Console: func() string { return ownConsole(p.siteConsoles(), p.roster.Consoles()) },
 		// The monitor is made below: the troubles of alerts are among its problems.
-		Problems: func() ([]admin.Problem, bool) { return p.monitor.WithEndings() },
+		Problems: func() ([]adminapi.Problem, bool) { return p.monitor.WithEndings() },
 	})
 	p.collector = collect.New(collect.Config{
 		Daemon: collect.Daemon{
@@ -68,7 +67,7 @@ func (p *Peer) composeStatus() error {
 			SelfChecks: p.newSelfCheck().Problems, Unreached: p.prober.Unreached, FencedPod: fencedPod(p),
 			UnreadyPod: func(uid types.UID) (corev1.PodStatus, bool) { return p.agent.UnreadyPod(uid) },
 			NeedsLease: func(pod *corev1.Pod) bool { return p.holder.Applies(pod) },
-			Volumes: func(ctx context.Context) []admin.Problem {
+			Volumes: func(ctx context.Context) []adminapi.Problem {
 				return append(p.volumes.Survey.Problems(ctx), p.operations.routes.Problems()...)
 			},
 		},
@@ -79,7 +78,7 @@ func (p *Peer) composeStatus() error {
 		Lags: p.volumes.Copier.Lags,
 	})
 	p.machine.Metrics.MustRegister(p.monitor)
-	p.alertFeed = feed.Feed{Alerter: p.alerts, Client: client, Peers: p.live.Subscribe(), Problems: p.monitor.Changed()}
+	p.alertFeed = alerting.Feed{Alerter: p.alerts, Client: client, Peers: p.live.Subscribe(), Problems: p.monitor.Changed()}
 	return nil
 }
 
@@ -92,9 +91,9 @@ func lanReport(p *Peer) func() *sitewire.Report {
 }
 
 // unsavedData is told by the leader, whose settings count.
-func unsavedData(p *Peer) func() []admin.Problem {
+func unsavedData(p *Peer) func() []adminapi.Problem {
 	lister := p.api.Informers().Core().V1().PersistentVolumes().Lister()
-	return func() []admin.Problem {
+	return func() []adminapi.Problem {
 		to, unread := p.backupSite.Settings() // which is a problem of its own
 		volumes, err := lister.List(labels.Everything())
 		if p.store.Leader() != p.id.Name() || unread != nil || err != nil {
@@ -105,10 +104,10 @@ func unsavedData(p *Peer) func() []admin.Problem {
 }
 
 // shareProblems are those of the NFS and SMB shares that this peer's pods have mounted.
-func shareProblems(p *Peer) func() []admin.Problem {
-	return func() (all []admin.Problem) {
+func shareProblems(p *Peer) func() []adminapi.Problem {
+	return func() (all []adminapi.Problem) {
 		p.agent.ShareFaults(func(share, what, do string) {
-			all = append(all, admin.OnPeer(p.id.Name(), "share/"+strings.TrimLeft(share, "/"), admin.Critical, what, do))
+			all = append(all, adminapi.OnPeer(p.id.Name(), "share/"+strings.TrimLeft(share, "/"), adminapi.Critical, what, do))
 		})
 		return all
 	}
@@ -137,10 +136,10 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		ClientTunnel: p.network.PublishingErr,
 	}
 	var conflicts func() []announce.Conflict
-	siteProblems := func() []admin.Problem { return nil }
+	siteProblems := func() []adminapi.Problem { return nil }
 	if p.announcer != nil {
 		loops.Announcements, conflicts = p.announcer.Err, p.announcer.Conflicts
-		siteProblems = func() []admin.Problem { return p.site.Problems(p.announcer.Occupied(), p.announcer.Report()) }
+		siteProblems = func() []adminapi.Problem { return p.site.Problems(p.announcer.Occupied(), p.announcer.Report()) }
 	}
 	return selfcheck.New(selfcheck.Config{
 		Self: p.id.Name(), DataDir: cfg.DataDir, Settings: p.id.Settings(), Leader: p.store.Leader,
@@ -153,7 +152,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
 			Masqueraded: p.network.Masqueraded, PublishedOn: p.balancer.PublishedOn, ListeningOn: p.hosts.ListeningOn,
 		},
-		More: []func() []admin.Problem{
+		More: []func() []adminapi.Problem{
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
 			unsavedData(p), p.backupSite.Problems, p.deviceProblems, p.signerProblems, shareProblems(p),
 			p.volumes.Binder.Problems, p.backupSite.PlaceProblems, siteProblems, settingsProblems(p),
@@ -169,11 +168,11 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 }
 
 // deviceProblems are those of device plugins and DRA drivers, and of pods that lack a device.
-func (p *Peer) deviceProblems() (all []admin.Problem) {
+func (p *Peer) deviceProblems() (all []adminapi.Problem) {
 	p.agent.DeviceFaults(func(id, what, do string) {
-		problem := admin.OnPeer(p.id.Name(), id, admin.Warning, what, do)
+		problem := adminapi.OnPeer(p.id.Name(), id, adminapi.Warning, what, do)
 		if strings.HasPrefix(id, "device-plugin/") || strings.HasPrefix(id, "dra-driver/") {
-			problem.Early = admin.Remark // plugins register again after each restart
+			problem.Early = adminapi.Remark // plugins register again after each restart
 		}
 		all = append(all, problem)
 	})
@@ -181,10 +180,10 @@ func (p *Peer) deviceProblems() (all []admin.Problem) {
 }
 
 // signerProblems are those of the certificates of pods. Each pod begins without one, also after a restart of the daemon.
-func (p *Peer) signerProblems() (all []admin.Problem) {
+func (p *Peer) signerProblems() (all []adminapi.Problem) {
 	p.agent.CertificateFaults(func(id, what, do string) {
-		problem := admin.OnPeer(p.id.Name(), id, admin.Warning, what, do)
-		problem.Early = admin.Hidden
+		problem := adminapi.OnPeer(p.id.Name(), id, adminapi.Warning, what, do)
+		problem.Early = adminapi.Hidden
 		all = append(all, problem)
 	})
 	return all

@@ -5,7 +5,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/peer/power/switchoff"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
+	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
 // newSwitchOff makes what lets machines be switched off on purpose.
@@ -28,7 +28,7 @@ func leadReturns(ctx context.Context, p *Peer) error {
 	}
 	members, cancel := p.members.Subscribe()
 	defer cancel()
-	return wake.On(ctx, p.store, []string{cluster.PeersPrefix}, func(ctx context.Context, records <-chan struct{}) error {
+	return raftstore.OnChange(ctx, p.store, []string{cluster.PeersPrefix}, func(ctx context.Context, records <-chan struct{}) error {
 		return site.Lead(ctx, records, members)
 	})
 }

@@ -1,8 +1,8 @@
-// Package admin is what rookery's own verbs (token, peers, status, image) ask a
+// Package adminapi is what rookery's own verbs (token, peers, status, image) ask a
 // peer for, beside the Kubernetes API: HTTP under /rookery/v1/ on the peer port,
 // for the cluster's administrators and its peers. It has both ends, [Server] and
 // [Client]; package peer serves it, cmd/rookery asks.
-package admin
+package adminapi
 
 import (
 	"strings"

@@ -1,4 +1,4 @@
-package admin
+package adminapi
 
 import (
 	"cmp"
@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // ImageList says which images are where.
@@ -20,13 +22,7 @@ type ImageList struct {
 	Newer []NewerImage `json:"newer,omitempty"`
 }
 
-// NewerImage is what a workload's tag stands for at its registry, while the workload runs another image.
-type NewerImage struct {
-	ImageUse
-	Digest string `json:"digest"`
-	// Waits is why it is not taken, if the workload asks for it.
-	Waits string `json:"waits,omitempty"`
-}
+type NewerImage = adminwire.NewerImage
 
 // Image is one that peers have or should have. The same name is on several if they differ, also by architecture.
 type Image struct {
@@ -43,11 +39,7 @@ type Image struct {
 	Missing map[string]string `json:"missing,omitempty"`
 }
 
-// ImageUse is a workload that starts with an image.
-type ImageUse struct {
-	Workload string `json:"workload"` // namespace/kind/name
-	Ref      string `json:"ref"`      // as it names the image
-}
+type ImageUse = adminwire.ImageUse
 
 // imagesTimeout is for a peer whose engine is busy.
 const imagesTimeout = 15 * time.Second

@@ -37,7 +37,7 @@ func (r *Recorder) copyNeighbour(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyDelay)
 	defer cancel()
-	since := admin.UsageKept
+	since := adminapi.UsageKept
 	if peer == r.copied.peer {
 		since = time.Duration(r.minute-r.copied.minute+1) * time.Minute // one more: its clock may be behind
 	}
@@ -60,7 +60,7 @@ type copied struct {
 }
 
 // add takes the answer of c.peer. Unlike put it gives up only the oldest hours: what has ended there matters most.
-func (c *copied) add(tracks []admin.Track) {
+func (c *copied) add(tracks []adminapi.Track) {
 	for _, in := range tracks {
 		k := key{in.Of + "@" + c.peer, in.Kind, in.Namespace, in.Name, in.Metric}
 		for i := len(in.Minutes)/4 - 1; i >= 0; i-- {

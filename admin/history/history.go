@@ -45,7 +45,7 @@ type Config struct {
 	Log     *slog.Logger
 	// Neighbour names the peer whose samples this one copies; "": none. Fetch is [admin.Client.Samples].
 	Neighbour func() string
-	Fetch     func(ctx context.Context, peer string, since, back time.Duration) ([]admin.Track, error)
+	Fetch     func(ctx context.Context, peer string, since, back time.Duration) ([]adminapi.Track, error)
 }
 
 // Recorder samples one peer. Its methods may be called concurrently.
@@ -103,7 +103,7 @@ func (r *Recorder) sample(ctx context.Context) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.began.IsZero() {
-		r.began, r.minute = now.Add(-admin.UsageKept), keptMinutes // the day before is for the neighbour's past
+		r.began, r.minute = now.Add(-adminapi.UsageKept), keptMinutes // the day before is for the neighbour's past
 	} else {
 		r.minute = nextMinute(r.minute, now.Sub(r.began))
 	}
@@ -152,16 +152,16 @@ func (r *Recorder) note(err error) {
 }
 
 // Tracks implements the Usage of [admin.History].
-func (r *Recorder) Tracks(ctx context.Context, q admin.UsageQuery, back time.Duration) []admin.Track {
+func (r *Recorder) Tracks(ctx context.Context, q adminapi.UsageQuery, back time.Duration) []adminapi.Track {
 	asked := time.Now()
 	var now, capacities map[key]float32
 	if !q.Sampled {
-		now, capacities = r.measure(ctx, q.Of == "" || q.Of == admin.UsageOfVolumes, false)
+		now, capacities = r.measure(ctx, q.Of == "" || q.Of == adminapi.UsageOfVolumes, false)
 	}
 	minutes, _ := span(q)
-	out := []admin.Track{}
+	out := []adminapi.Track{}
 	add := func(k key, values []float32) {
-		t := admin.Track{Of: k.of, Kind: k.kind, Namespace: k.namespace, Name: k.name, Metric: k.metric, Capacity: capacities[k]}
+		t := adminapi.Track{Of: k.of, Kind: k.kind, Namespace: k.namespace, Name: k.name, Metric: k.metric, Capacity: capacities[k]}
 		if v, ok := now[k]; ok {
 			t.Now = &v
 		}
@@ -190,7 +190,7 @@ func (r *Recorder) Tracks(ctx context.Context, q admin.UsageQuery, back time.Dur
 	return out
 }
 
-func (k key) matches(q admin.UsageQuery) bool {
+func (k key) matches(q adminapi.UsageQuery) bool {
 	return (q.Of == "" || q.Of == k.of) && (q.Name == "" || q.Name == k.name) &&
-		(q.Namespace == "" || q.Namespace == k.namespace || k.of == admin.UsageOfNodes)
+		(q.Namespace == "" || q.Namespace == k.namespace || k.of == adminapi.UsageOfNodes)
 }

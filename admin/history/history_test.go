@@ -45,8 +45,8 @@ func startMachine(t *testing.T, name string, neighbour ...*machine) *machine {
 	m.wall = func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return time.Now().Add(m.skew) }
 	for _, n := range neighbour {
 		m.cfg.Neighbour = func() string { return n.cfg.Peer }
-		m.cfg.Fetch = func(ctx context.Context, _ string, since, back time.Duration) ([]admin.Track, error) {
-			return n.Tracks(ctx, admin.UsageQuery{Since: since, Sampled: true}, back), nil
+		m.cfg.Fetch = func(ctx context.Context, _ string, since, back time.Duration) ([]adminapi.Track, error) {
+			return n.Tracks(ctx, adminapi.UsageQuery{Since: since, Sampled: true}, back), nil
 		}
 	}
 	go m.Run(t.Context())
@@ -57,7 +57,7 @@ func startMachine(t *testing.T, name string, neighbour ...*machine) *machine {
 func (m *machine) change(f func()) { m.mu.Lock(); defer m.mu.Unlock(); f() }
 
 // site asks machines as admin/adminapi does.
-func site(t *testing.T, q admin.UsageQuery, all ...*machine) admin.Usage {
+func site(t *testing.T, q adminapi.UsageQuery, all ...*machine) adminapi.Usage {
 	sum, back := NewSum(q), time.Since(time.Now().Add(-time.Minute/2).Truncate(time.Minute))
 	for _, m := range all {
 		sum.Add(m.cfg.Peer, m.Tracks(t.Context(), q, back))
@@ -65,7 +65,7 @@ func site(t *testing.T, q admin.UsageQuery, all ...*machine) admin.Usage {
 	return sum.Usage()
 }
 
-func text(m *admin.Metric) string {
+func text(m *adminapi.Metric) string {
 	var b strings.Builder
 	for _, v := range append(m.Values, m.Now) {
 		if v == nil {
@@ -77,7 +77,7 @@ func text(m *admin.Metric) string {
 	return fmt.Sprintf("%s(%.3g, %.3g)", &b, m.Mean, m.Peak)
 }
 
-func expect(t *testing.T, what string, m *admin.Metric, want string) {
+func expect(t *testing.T, what string, m *adminapi.Metric, want string) {
 	t.Helper()
 	if have := text(m); have != want {
 		t.Errorf("%s: values, now (mean, peak) are %s, want %s", what, have, want)
@@ -92,15 +92,15 @@ func TestAWorkloadIsSummedAndGoesOnWhenItMoves(t *testing.T) {
 		a.change(func() { delete(a.started, "web/2") })
 		b.change(func() { b.started["web/3"] = time.Now() })
 		time.Sleep(130 * time.Second)
-		u := site(t, admin.UsageQuery{Since: 5 * time.Minute}, a, b)
+		u := site(t, adminapi.UsageQuery{Since: 5 * time.Minute}, a, b)
 		if len(u.Workloads) != 1 || len(u.Nodes) != 2 || fmt.Sprint(u.Workloads[0].Peers) != "[a b]" || u.StepSeconds != 60 {
 			t.Fatalf("%+v", u)
 		}
 		expect(t, "memory", u.Workloads[0].Memory, "- 200 200 200 200 200 (200, 200)")
 		expect(t, "cpu", u.Workloads[0].CPU, "- 1 1 0.75 1 1 (0.938, 1)")
 		expect(t, "node", u.Nodes[0].CPU, "- 1 1 1 1 1 (1, 1)")
-		expect(t, "in steps", site(t, admin.UsageQuery{Since: 4 * time.Minute, Step: 90 * time.Second}, a, b).Workloads[0].CPU, "1 0.875 1 (0.938, 1)")
-		if u := site(t, admin.UsageQuery{Namespace: "other"}, a); len(u.Workloads) != 0 || len(u.Nodes[0].CPU.Values) != mostValues {
+		expect(t, "in steps", site(t, adminapi.UsageQuery{Since: 4 * time.Minute, Step: 90 * time.Second}, a, b).Workloads[0].CPU, "1 0.875 1 (0.938, 1)")
+		if u := site(t, adminapi.UsageQuery{Namespace: "other"}, a); len(u.Workloads) != 0 || len(u.Nodes[0].CPU.Values) != mostValues {
 			t.Errorf("of another namespace: %+v", u)
 		}
 	})
@@ -111,7 +111,7 @@ func TestAContainerThatWasAdoptedMakesNoPeak(t *testing.T) {
 		m := startMachine(t, "a")
 		m.change(func() { m.started["db/1"] = time.Now().Add(-1000 * time.Hour) })
 		time.Sleep(160 * time.Second)
-		expect(t, "cpu", site(t, admin.UsageQuery{Since: 2 * time.Minute}, m).Workloads[0].CPU, "- 0.5 0.5 (0.5, 0.5)")
+		expect(t, "cpu", site(t, adminapi.UsageQuery{Since: 2 * time.Minute}, m).Workloads[0].CPU, "- 0.5 0.5 (0.5, 0.5)")
 	})
 }
 
@@ -125,7 +125,7 @@ func TestClocksMayBeWrongAndJump(t *testing.T) {
 			time.Sleep(200 * time.Second)
 			b.change(func() { b.skew = jump })
 			time.Sleep(200 * time.Second)
-			expect(t, jump.String(), site(t, admin.UsageQuery{Since: 5 * time.Minute}, a, b).Workloads[0].Memory, "200 200 200 200 200 200 (200, 200)")
+			expect(t, jump.String(), site(t, adminapi.UsageQuery{Since: 5 * time.Minute}, a, b).Workloads[0].Memory, "200 200 200 200 200 200 (200, 200)")
 		})
 	}
 }
@@ -195,7 +195,7 @@ func TestVolumesAreNotWalkedAtRest(t *testing.T) {
 				Filled: func() (n int64, _ error) { m.change(func() { n = used }); return n, nil }}}
 		})
 		time.Sleep(3*time.Hour + time.Second)
-		if site(t, admin.UsageQuery{}, m); count() != 1 {
+		if site(t, adminapi.UsageQuery{}, m); count() != 1 {
 			t.Errorf("%d walks at rest", count())
 		}
 		for range 60 {
@@ -205,7 +205,7 @@ func TestVolumesAreNotWalkedAtRest(t *testing.T) {
 		if count() != 7 {
 			t.Errorf("%d walks with an hour of writing", count())
 		}
-		if have := site(t, admin.UsageQuery{}, m, m).Volumes[0].Disk; *have.Now != 120<<20 || have.Capacity != 1<<30 {
+		if have := site(t, adminapi.UsageQuery{}, m, m).Volumes[0].Disk; *have.Now != 120<<20 || have.Capacity != 1<<30 {
 			t.Errorf("when asked, of two peers: %s of %v", text(have), have.Capacity)
 		}
 	})
@@ -249,7 +249,7 @@ func TestUsageOutlivesItsPeer(t *testing.T) {
 		time.Sleep(130 * time.Second)
 		b := startMachine(t, "b", a)
 		time.Sleep(150 * time.Second)
-		q := admin.UsageQuery{Of: admin.UsageOfWorkloads, Namespace: "shop", Since: 5 * time.Minute}
+		q := adminapi.UsageQuery{Of: adminapi.UsageOfWorkloads, Namespace: "shop", Since: 5 * time.Minute}
 		expect(t, "both", site(t, q, b, a).Workloads[0].Memory, "- 100 100 100 100 100 (100, 100)")
 		expect(t, "a is dead", site(t, q, b).Workloads[0].Memory, "- 100 100 100 100 - (100, 100)")
 		expect(t, "a is back", site(t, q, startMachine(t, "a"), b).Workloads[0].Memory, "- 100 100 100 100 - (100, 100)")

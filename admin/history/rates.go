@@ -45,7 +45,7 @@ func (r *rates) translate(peer string, in Reading, now time.Time, keep bool, val
 			values[k] += rate
 		}
 	}
-	node := func(metric string) key { return key{admin.UsageOfNodes, "Node", "", peer, metric} }
+	node := func(metric string) key { return key{adminapi.UsageOfNodes, "Node", "", peer, metric} }
 	cores(node(cpu), "", in.CPU, true)
 	capacities[node(cpu)] = float32(in.Cores)
 	for metric, level := range map[string]Level{memory: in.Memory, disk: in.Disk} {
@@ -54,7 +54,7 @@ func (r *rates) translate(peer string, in Reading, now time.Time, keep bool, val
 		}
 	}
 	for _, c := range in.Containers {
-		k := key{admin.UsageOfWorkloads, c.Workload.Kind, c.Workload.Namespace, c.Workload.Name, memory}
+		k := key{adminapi.UsageOfWorkloads, c.Workload.Kind, c.Workload.Namespace, c.Workload.Name, memory}
 		values[k] += float32(c.Memory)
 		k.metric = cpu
 		cores(k, c.ID, c.CPU, c.Adopted)

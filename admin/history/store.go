@@ -38,7 +38,7 @@ const (
 	// What the heap gives an hour with its pointer, and a track with its place in the map but without its names.
 	hourCost, trackCost = 256 + 16, 400
 
-	keptMinutes = int(admin.UsageKept / time.Minute)
+	keptMinutes = int(adminapi.UsageKept / time.Minute)
 )
 
 // store is a day of values within [budget]. Minutes are counted from any beginning, and never go back.

@@ -16,9 +16,9 @@ import (
 const mostValues = 288
 
 // span is how many minutes a query is about, and how many of them make one value.
-func span(q admin.UsageQuery) (minutes, step int) {
-	up := func(d time.Duration) int { return int((min(d, admin.UsageKept) + time.Minute - 1) / time.Minute) }
-	minutes = up(cmp.Or(q.Since, admin.UsageKept))
+func span(q adminapi.UsageQuery) (minutes, step int) {
+	up := func(d time.Duration) int { return int((min(d, adminapi.UsageKept) + time.Minute - 1) / time.Minute) }
+	minutes = up(cmp.Or(q.Since, adminapi.UsageKept))
 	return minutes, cmp.Or(up(q.Step), (minutes+mostValues-1)/mostValues)
 }
 
@@ -50,14 +50,14 @@ type total struct {
 }
 
 // NewSum returns an empty sum for the answers to a query.
-func NewSum(q admin.UsageQuery) *Sum {
+func NewSum(q adminapi.UsageQuery) *Sum {
 	s := &Sum{totals: map[key]*total{}}
 	s.minutes, s.step = span(q)
 	return s
 }
 
 // Add counts a peer's tracks. Workloads are added up; a claim that two peers had in one minute is the same data.
-func (s *Sum) Add(peer string, tracks []admin.Track) {
+func (s *Sum) Add(peer string, tracks []adminapi.Track) {
 	for _, in := range tracks {
 		k, origin := key{in.Of, in.Kind, in.Namespace, in.Name, in.Metric}.origin()
 		origin = cmp.Or(origin, peer)
@@ -86,46 +86,46 @@ func (k key) join(a, b float32) float32 {
 		return b
 	case isNone(b):
 		return a
-	case k.of == admin.UsageOfVolumes:
+	case k.of == adminapi.UsageOfVolumes:
 		return max(a, b)
 	}
 	return a + b
 }
 
 // Usage is what was added, each group in the order of namespaces and names. End and Missing are the caller's.
-func (s *Sum) Usage() admin.Usage {
-	all := map[key]admin.Series{}
+func (s *Sum) Usage() adminapi.Usage {
+	all := map[key]adminapi.Series{}
 	for k, t := range s.totals {
 		metric := k.metric
 		k.metric = ""
 		one := all[k]
 		one.Kind, one.Namespace, one.Name = k.kind, k.namespace, k.name
 		one.Peers = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(one.Peers, maps.Keys(t.counted)))))
-		if into := (map[string]**admin.Metric{cpu: &one.CPU, memory: &one.Memory, disk: &one.Disk})[metric]; into != nil {
+		if into := (map[string]**adminapi.Metric{cpu: &one.CPU, memory: &one.Memory, disk: &one.Disk})[metric]; into != nil {
 			*into = t.metric(s.step)
 		}
 		all[k] = one
 	}
-	group := func(of string) []admin.Series {
-		out := []admin.Series{}
+	group := func(of string) []adminapi.Series {
+		out := []adminapi.Series{}
 		for k, one := range all {
 			if k.of == of {
 				out = append(out, one)
 			}
 		}
-		slices.SortFunc(out, func(a, b admin.Series) int {
+		slices.SortFunc(out, func(a, b adminapi.Series) int {
 			return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
 		})
 		return out
 	}
-	return admin.Usage{
+	return adminapi.Usage{
 		StepSeconds: s.step * 60,
-		Nodes:       group(admin.UsageOfNodes), Workloads: group(admin.UsageOfWorkloads), Volumes: group(admin.UsageOfVolumes),
+		Nodes:       group(adminapi.UsageOfNodes), Workloads: group(adminapi.UsageOfWorkloads), Volumes: group(adminapi.UsageOfVolumes),
 	}
 }
 
-func (t *total) metric(step int) *admin.Metric {
-	m := &admin.Metric{Capacity: t.capacity}
+func (t *total) metric(step int) *adminapi.Metric {
+	m := &adminapi.Metric{Capacity: t.capacity}
 	if !isNone(t.now) {
 		m.Now, m.Mean, m.Peak = new(t.now), t.now, t.now // all that is known of what has just started
 	}

@@ -76,7 +76,7 @@ func (m *meter) levels(ctx context.Context, asked bool) map[key]Level {
 	out := map[key]Level{}
 	for _, v := range all {
 		if s, ok := m.sizes[v.Name]; ok && !s.failed {
-			out[key{admin.UsageOfVolumes, "PersistentVolumeClaim", v.Namespace, v.Claim, disk}] = Level{s.used, v.Capacity}
+			out[key{adminapi.UsageOfVolumes, "PersistentVolumeClaim", v.Namespace, v.Claim, disk}] = Level{s.used, v.Capacity}
 		}
 	}
 	return out

@@ -70,7 +70,7 @@ func (r *Report) podLogs(ctx context.Context, pods []v1.Pod) {
 	var mu sync.Mutex
 	room, skipped, silent := allLogBytes, map[string]int{}, map[string]bool{}
 	for _, p := range r.status.Peers {
-		silent[p.Name] = p.State == admin.Dead || p.State == admin.Left
+		silent[p.Name] = p.State == adminapi.Dead || p.State == adminapi.Left
 	}
 	each(logsOf(pods), func(l podLog) {
 		peer, why := l.pod.Spec.NodeName, ""

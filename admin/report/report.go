@@ -29,19 +29,19 @@ type Config struct {
 	// Line makes one line of foreign text harmless for a terminal.
 	Line func(string) string
 	// Status is the status as `rookery status` prints it.
-	Status func(admin.Status) (string, error)
+	Status func(adminapi.Status) (string, error)
 }
 
 // Report is the files of one, in memory. All are free of secrets.
 type Report struct {
 	cfg      Config
 	made     time.Time
-	status   admin.Status
+	status   adminapi.Status
 	redactor *redact.Redactor
 	// blind: the Secrets could not be read, so their values cannot be blanked.
 	blind bool
 
-	own     *admin.Client
+	own     *adminapi.Client
 	api     kubernetes.Interface
 	dynamic dynamic.Interface
 	kinds   discovery.DiscoveryInterface
@@ -92,7 +92,7 @@ func (r *Report) connect() (err error) {
 	if err != nil {
 		return err
 	}
-	r.own = &admin.Client{Base: cfg.Host, HTTP: client}
+	r.own = &adminapi.Client{Base: cfg.Host, HTTP: client}
 	if r.api, err = kubernetes.NewForConfigAndClient(cfg, client); err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (r *Report) lacks(what string, why error) {
 	r.missing = append(r.missing, what+": "+why.Error())
 }
 
-func (r *Report) lacksPeers(what string, silent []admin.Silent) {
+func (r *Report) lacksPeers(what string, silent []adminapi.Silent) {
 	for _, s := range silent {
 		r.lacks(what+" of "+s.Peer, errors.New(s.Why))
 	}
@@ -180,7 +180,7 @@ func (r *Report) summary() {
 }
 
 func (r *Report) usage(ctx context.Context) {
-	u, err := r.own.Usage(ctx, admin.UsageQuery{})
+	u, err := r.own.Usage(ctx, adminapi.UsageQuery{})
 	if err != nil {
 		r.lacks("usage", err)
 		return
@@ -190,7 +190,7 @@ func (r *Report) usage(ctx context.Context) {
 }
 
 func (r *Report) crashes(ctx context.Context) {
-	all, err := r.own.Crashes(ctx, admin.CrashQuery{Logs: !r.blind})
+	all, err := r.own.Crashes(ctx, adminapi.CrashQuery{Logs: !r.blind})
 	if err != nil {
 		r.lacks("crashes", err)
 		return

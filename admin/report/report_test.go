@@ -34,7 +34,7 @@ func TestWithoutTheSecretsThereAreNoLogs(t *testing.T) {
 	}))
 	defer server.Close()
 	r, err := Collect(t.Context(), Config{
-		Cluster: &rest.Config{Host: server.URL}, Line: strings.TrimSpace, Status: func(admin.Status) (string, error) { return "", nil },
+		Cluster: &rest.Config{Host: server.URL}, Line: strings.TrimSpace, Status: func(adminapi.Status) (string, error) { return "", nil },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -27,13 +27,13 @@ func TestClocks(t *testing.T) {
 		{"two are wrong", now, []time.Duration{-time.Hour, 0, 0, 3 * 24 * time.Hour}, []string{"the clock of peer b is 1h0m0s behind", "the clock of peer e is 3 days ahead"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			f := Facts{Now: tt.now, Status: admin.Status{Peer: "a", Peers: []admin.PeerInfo{{Name: "a"}}}, Others: map[string]Other{}}
+			f := Facts{Now: tt.now, Status: adminapi.Status{Peer: "a", Peers: []adminapi.PeerInfo{{Name: "a"}}}, Others: map[string]Other{}}
 			for i, d := range tt.ahead {
 				name := string(rune('b' + i))
-				f.Status.Peers = append(f.Status.Peers, admin.PeerInfo{Name: name})
+				f.Status.Peers = append(f.Status.Peers, adminapi.PeerInfo{Name: name})
 				f.Others[name] = Other{Timed: true, Ahead: d}
 			}
-			f.Status.Peers = append(f.Status.Peers, admin.PeerInfo{Name: "silent"})
+			f.Status.Peers = append(f.Status.Peers, adminapi.PeerInfo{Name: "silent"})
 			got := f.clocks()
 			if len(got) != len(tt.want) {
 				t.Fatalf("have %v\nwant %v", got, tt.want)

@@ -18,16 +18,16 @@ import (
 )
 
 // objectOf takes a kind as problems name it.
-func objectOf(kind string, obj metav1.Object) admin.Object {
+func objectOf(kind string, obj metav1.Object) adminapi.Object {
 	kind = cmp.Or(map[string]string{"pod": "Pod", "claim": "PersistentVolumeClaim"}[kind], kind)
-	return admin.Object{Kind: kind, Namespace: obj.GetNamespace(), Name: obj.GetName()}
+	return adminapi.Object{Kind: kind, Namespace: obj.GetNamespace(), Name: obj.GetName()}
 }
 
 // updateCure is the cure of a workload that is not as declared, if its update is the cause: a version that was taken
 // back can be tried again, and one whose own pods do not get on can be undone. A Source would apply it again.
-func (c comparison) updateCure(w workload) admin.Cure {
+func (c comparison) updateCure(w workload) adminapi.Cure {
 	if d, is := w.Object.(*appsv1.Deployment); is && w.Failure != "" && rollout.TakenBack(d.Status) != "" {
-		return admin.Cure{Action: admin.CureRetry, Label: "Try the update again"}
+		return adminapi.Cure{Action: adminapi.CureRetry, Label: "Try the update again"}
 	}
 	troubled := func(pod *corev1.Pod) bool {
 		return !podutil.IsPodReady(pod) && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName)) && c.volumeAway(pod) == nil &&
@@ -35,9 +35,9 @@ func (c comparison) updateCure(w workload) admin.Cure {
 	}
 	if w.GetLabels()[delivery.SourceLabel] == "" &&
 		(w.Refused != "" || slices.ContainsFunc(c.podsOf[w.owner()], troubled)) && c.justUpdated(w.Object) {
-		return admin.Cure{Action: admin.CureUndo, Label: "Undo the update"}
+		return adminapi.Cure{Action: adminapi.CureUndo, Label: "Undo the update"}
 	}
-	return admin.Cure{}
+	return adminapi.Cure{}
 }
 
 // interrupted tells whether a container of a pod has stopped with its machine, and has not run again.
@@ -82,19 +82,19 @@ func (c comparison) justRevised(workload metav1.Object) bool {
 }
 
 // failedJobCure ends the problem of a Job that has failed: a later run that succeeds does, or its deletion.
-func failedJobCure(job *batchv1.Job) admin.Cure {
+func failedJobCure(job *batchv1.Job) adminapi.Cure {
 	if ref := metav1.GetControllerOfNoCopy(job); ref != nil && ref.Kind == "CronJob" {
 		return runNow()
 	}
-	return admin.Cure{Action: admin.CureDelete, Label: "Delete the Job"}
+	return adminapi.Cure{Action: adminapi.CureDelete, Label: "Delete the Job"}
 }
 
-func runNow() admin.Cure { return admin.Cure{Action: admin.CureRun, Label: "Run now"} }
+func runNow() adminapi.Cure { return adminapi.Cure{Action: adminapi.CureRun, Label: "Run now"} }
 
 // sourceCure is one of the actions that ask something of a Source.
-func sourceCure(action admin.Action) admin.Cure {
-	labels := map[admin.Action]string{
-		admin.CureSync: "Sync now", admin.CureSyncRetry: "Try this revision again", admin.CureResume: "End the hold",
+func sourceCure(action adminapi.Action) adminapi.Cure {
+	labels := map[adminapi.Action]string{
+		adminapi.CureSync: "Sync now", adminapi.CureSyncRetry: "Try this revision again", adminapi.CureResume: "End the hold",
 	}
-	return admin.Cure{Action: action, Label: labels[action]}
+	return adminapi.Cure{Action: action, Label: labels[action]}
 }

@@ -87,7 +87,7 @@ func (in incident) application(of owner, before, now []*corev1.Pod) application 
 }
 
 func (in incident) stateOf(pod *corev1.Pod) string {
-	failed := func(peer admin.PeerInfo) bool {
+	failed := func(peer adminapi.PeerInfo) bool {
 		id, _ := openingOf(peer)
 		return peer.Name == pod.Spec.NodeName && id != ""
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // unfit is the problem of a peer that has a fault, or had one when it was last heard.
-func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
+func (f Facts) unfit(peer adminapi.PeerInfo) adminapi.Problem {
 	ports := fmt.Sprintf("check the load of %s, and that no firewall blocks %d/tcp to the other peers", peer.Name, f.Ports.API)
 	cure := map[fitness.Ability]string{
 		fitness.Disk: "check `dmesg`, `df -h` and `df -i` on " + peer.Name + "; free some space, " +
@@ -19,10 +19,10 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 		fitness.Network: "run `rookery check` and `rookery net check` on " + peer.Name,
 		fitness.State:   ports, fitness.Lease: ports,
 	}
-	p := admin.Problem{
-		ID: admin.PeerID(peer.Name, admin.Unfit), Severity: admin.Critical, Patience: electionTime,
+	p := adminapi.Problem{
+		ID: adminapi.PeerID(peer.Name, adminapi.Unfit), Severity: adminapi.Critical, Patience: electionTime,
 		What: fmt.Sprintf("peer %s cannot do its work: %s. ", peer.Name, peer.Fault.Cause),
-		Do:   cmp.Or(cure[peer.Fault.Ability], admin.ReadLog(peer.Name)),
+		Do:   cmp.Or(cure[peer.Fault.Ability], adminapi.ReadLog(peer.Name)),
 	}
 	if peer.Fault.Forked {
 		p.Do = fmt.Sprintf("stop the clone. If this lasts for two minutes more, stop rookery on %s, move the folder raft out "+
@@ -43,11 +43,11 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 		p.What += "Nothing is moved, because no other peer is healthier"
 	case fitness.Slow:
 		p.What = fmt.Sprintf("peer %s is slow: %s. It keeps its pods, and gets no new ones", peer.Name, peer.Fault.Cause)
-		p.ID, p.Severity = admin.PeerID(peer.Name, "slow-disk"), admin.Remark
+		p.ID, p.Severity = adminapi.PeerID(peer.Name, "slow-disk"), adminapi.Remark
 		p.Do = "nothing: other peers take over if this lasts for a minute"
 	case fitness.Recovering:
 		p.What = fmt.Sprintf("peer %s works again (before, %s), and gets no new pods yet", peer.Name, peer.Fault.Cause)
-		p.Severity, p.Do = admin.Warning, "nothing: it gets pods again after 30 s without a fault"
+		p.Severity, p.Do = adminapi.Warning, "nothing: it gets pods again after 30 s without a fault"
 	default:
 		p.What += "Since then it has stopped answering"
 	}
@@ -55,12 +55,12 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 }
 
 // works tells whether a peer lives and can do its work.
-func works(peer admin.PeerInfo) bool {
-	return peer.State == admin.Alive && (peer.Fault.Ability == "" || peer.Fault.Over)
+func works(peer adminapi.PeerInfo) bool {
+	return peer.State == adminapi.Alive && (peer.Fault.Ability == "" || peer.Fault.Over)
 }
 
 // LeftBehind names another peer to ask, if this one lacks a quorum only by a fault of its own; else it is "".
-func LeftBehind(s admin.Status) (other string) {
+func LeftBehind(s adminapi.Status) (other string) {
 	unfit, working := false, 0
 	for _, peer := range s.Peers {
 		switch {

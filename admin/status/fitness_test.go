@@ -8,18 +8,18 @@ import (
 )
 
 func TestAPeerTellsItsOwnFaultFromALostQuorum(t *testing.T) {
-	sick := admin.PeerInfo{Name: "a", State: admin.Alive, Fitness: fitness.Unfit}
-	b, c := admin.PeerInfo{Name: "b", State: admin.Alive}, admin.PeerInfo{Name: "c", State: admin.Alive, Witness: true}
+	sick := adminapi.PeerInfo{Name: "a", State: adminapi.Alive, Fitness: fitness.Unfit}
+	b, c := adminapi.PeerInfo{Name: "b", State: adminapi.Alive}, adminapi.PeerInfo{Name: "c", State: adminapi.Alive, Witness: true}
 	for name, test := range map[string]struct {
-		peers []admin.PeerInfo
+		peers []adminapi.PeerInfo
 		want  string
 	}{
-		"the others work":     {[]admin.PeerInfo{sick, b, c}, "b"},
-		"another one is dead": {[]admin.PeerInfo{sick, b, {Name: "c"}}, ""},
-		"two peers":           {[]admin.PeerInfo{sick, b}, ""},
-		"it has no fault":     {[]admin.PeerInfo{{Name: "a", State: admin.Alive}, b, c}, ""},
+		"the others work":     {[]adminapi.PeerInfo{sick, b, c}, "b"},
+		"another one is dead": {[]adminapi.PeerInfo{sick, b, {Name: "c"}}, ""},
+		"two peers":           {[]adminapi.PeerInfo{sick, b}, ""},
+		"it has no fault":     {[]adminapi.PeerInfo{{Name: "a", State: adminapi.Alive}, b, c}, ""},
 	} {
-		if got := LeftBehind(admin.Status{Peer: "a", Peers: test.peers}); got != test.want {
+		if got := LeftBehind(adminapi.Status{Peer: "a", Peers: test.peers}); got != test.want {
 			t.Errorf("%s: %q, want %q", name, got, test.want)
 		}
 	}

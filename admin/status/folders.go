@@ -28,7 +28,7 @@ func (c comparison) liveDirectories() []*corev1.PersistentVolumeClaim {
 }
 
 // unsavedFolders is that no backup of Rookery's has some live folders. The user's own may skip them without an error.
-func (c comparison) unsavedFolders() []admin.Problem {
+func (c comparison) unsavedFolders() []adminapi.Problem {
 	const grace = 24 * time.Hour // until then somebody may only be trying things
 	claims := c.liveDirectories()
 	if len(claims) == 0 || c.BacksUpVolumes == nil || c.BacksUpVolumes() {
@@ -38,8 +38,8 @@ func (c comparison) unsavedFolders() []admin.Problem {
 	if len(claims) > 1 {
 		more = fmt.Sprintf(" and %d more", len(claims)-1)
 	}
-	p := admin.Problem{
-		ID: "backup/folders", Severity: admin.Remark,
+	p := adminapi.Problem{
+		ID: "backup/folders", Severity: adminapi.Remark,
 		What: fmt.Sprintf("a backup with --one-file-system, or of a disk snapshot, misses the live folder %s:%s%s without an error",
 			first.Peer, first.Path, more),
 		Do: "run `rookery backup schedule DESTINATION`; or name the project's folders in your own backup, and then " +
@@ -48,14 +48,14 @@ func (c comparison) unsavedFolders() []admin.Problem {
 	}
 	for _, claim := range claims {
 		if c.Now.Sub(claim.CreationTimestamp.Time) > grace {
-			p.Severity = admin.Warning
+			p.Severity = adminapi.Warning
 		}
 	}
-	return []admin.Problem{p}
+	return []adminapi.Problem{p}
 }
 
 // remoteFolders has a remark for each project whose volumes could be on the peer of its folders, and are not.
-func (c comparison) remoteFolders() (all []admin.Problem) {
+func (c comparison) remoteFolders() (all []adminapi.Problem) {
 	told := map[string]bool{}
 	for _, claim := range c.liveDirectories() {
 		f := folder.StatusOf(claim)
@@ -71,8 +71,8 @@ func (c comparison) remoteFolders() (all []admin.Problem) {
 		if pv.Annotations[folder.MovedFromAnnotation] == f.Peer {
 			how = "it was moved away from %s on purpose; to bring it back"
 		}
-		all = append(all, c.about("claim", claim, admin.Problem{
-			ID: "remote", Severity: admin.Remark,
+		all = append(all, c.about("claim", claim, adminapi.Problem{
+			ID: "remote", Severity: adminapi.Remark,
 			What: fmt.Sprintf("is on %s, so %s:%s is a network mount: slower, read-only for SQLite in WAL mode, "+
 				"and without inotify and sockets", volume.Home(pv), f.Peer, f.Path) + c.returnObstacle(claim, f.Peer),
 			Do: fmt.Sprintf(how+": `rookery volumes move %s %[1]s`", f.Peer, alias.Name(claim)),

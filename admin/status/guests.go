@@ -11,7 +11,7 @@ import (
 )
 
 // unpluggedGuests are the Deployments that run without a network, because the pod whose network they joined has ended.
-func (c comparison) unpluggedGuests() (all []admin.Problem) {
+func (c comparison) unpluggedGuests() (all []adminapi.Problem) {
 	for _, d := range c.Deployments {
 		guest := find(c.podsOf[owner{"Deployment", d.Namespace, d.Name}], func(pod *corev1.Pod) bool {
 			return podoptions.IsGuest(pod) && runsContainer(pod)
@@ -28,7 +28,7 @@ func (c comparison) unpluggedGuests() (all []admin.Problem) {
 			s := c.serviceOf(owners[0])
 			name, do = "service "+s.names[0], fmt.Sprintf("run %s; or stop this one too", s.command("start"))
 		}
-		all = append(all, c.about("Deployment", d, admin.Problem{
+		all = append(all, c.about("Deployment", d, adminapi.Problem{
 			ID: "network", Patience: settleTime, What: "has no network, because " + name + " is not running", Do: do,
 		}))
 	}

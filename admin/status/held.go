@@ -16,22 +16,22 @@ import (
 )
 
 // heldUpdates are the workloads that keep their previous version, because the new one cannot start.
-func (c comparison) heldUpdates(sets []workload) (all []admin.Problem) {
+func (c comparison) heldUpdates(sets []workload) (all []adminapi.Problem) {
 	for _, w := range sets {
 		held := health.HoldOf(w.Object)
 		if held.Reason == "" {
 			continue
 		}
-		p := admin.Problem{
+		p := adminapi.Problem{
 			ID: "held", What: reasoned("keeps its previous version, and its update is held", held.Why),
 			Do: holdAdvice(held.Reason) + "; the update then goes on by itself", Patience: settleTime,
 		}
 		if held.Reason == health.PullingImage {
-			p.Early, p.Patience = admin.Remark, longTime
+			p.Early, p.Patience = adminapi.Remark, longTime
 		}
 		if w.GetLabels()[delivery.SourceLabel] == "" { // which would apply it again
 			p.Do += c.undoAdvice(w, c.toRunning(w, held)...)
-			p.Cure = admin.Cure{Action: admin.CureUndo, Label: "Undo the update"}
+			p.Cure = adminapi.Cure{Action: adminapi.CureUndo, Label: "Undo the update"}
 		}
 		all = append(all, c.about(w.Kind, w.Object, p))
 	}
@@ -64,7 +64,7 @@ func holdAdvice(reason health.Reason) string {
 
 // surgeAdvice adds the cure to the problem of a rolling update whose new pod could start in the place of an old one, but
 // not beside it. Such an update never ends by itself.
-func (c comparison) surgeAdvice(w workload, p admin.Problem) admin.Problem {
+func (c comparison) surgeAdvice(w workload, p adminapi.Problem) adminapi.Problem {
 	field := map[string]string{"Deployment": "strategy", "DaemonSet": "updateStrategy"}[w.Kind]
 	pods := c.podsOf[w.owner()]
 	waiting := find(pods, func(pod *corev1.Pod) bool { return health.Obstacle(pod).Reason == health.Unschedulable })

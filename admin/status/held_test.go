@@ -52,7 +52,7 @@ func TestWhatWaitsForASuccessorSaysWhy(t *testing.T) {
 	} {
 		o := site()
 		c.change(o)
-		got := slices.DeleteFunc(o.Problems(), func(p admin.Problem) bool { return strings.HasSuffix(p.ID, "/survival") })
+		got := slices.DeleteFunc(o.Problems(), func(p adminapi.Problem) bool { return strings.HasSuffix(p.ID, "/survival") })
 		if len(got) != 1 || got[0].ID != "deployment/shop/web"+c.id || !strings.Contains(got[0].What, c.what) ||
 			!strings.Contains(got[0].Do, c.do) {
 			t.Errorf("%s: got %+v", name, got)

@@ -30,7 +30,7 @@ type CopyTimes map[string]map[string]time.Time
 type LastWorking map[string]Snapshot
 
 // With returns a copy that has the site as it is now for the peers that work.
-func (l LastWorking) With(peers []admin.PeerInfo, now Snapshot) LastWorking {
+func (l LastWorking) With(peers []adminapi.PeerInfo, now Snapshot) LastWorking {
 	next := LastWorking{}
 	for _, peer := range peers {
 		if next[peer.Name] = l[peer.Name]; works(peer) {
@@ -53,11 +53,11 @@ func (l LastWorking) WithCopies(byPrimary map[string]CopyTimes) LastWorking {
 // Incidents returns the problems with a Story for each peer that is down or unfit, and with a Cause for what follows
 // from that. The objects have to be complete and current, which takes a quorum. Of a peer that before lacks, it is not
 // said what has moved.
-func Incidents(found []admin.Problem, peers []admin.PeerInfo, o Objects, before LastWorking) []admin.Problem {
+func Incidents(found []adminapi.Problem, peers []adminapi.PeerInfo, o Objects, before LastWorking) []adminapi.Problem {
 	found = slices.Clone(found)
 	for _, peer := range peers {
 		id, opening := openingOf(peer)
-		at := slices.IndexFunc(found, func(p admin.Problem) bool { return p.ID == id })
+		at := slices.IndexFunc(found, func(p adminapi.Problem) bool { return p.ID == id })
 		if id == "" || at < 0 {
 			continue
 		}
@@ -91,46 +91,46 @@ func Incidents(found []admin.Problem, peers []admin.PeerInfo, o Objects, before 
 }
 
 // openingOf is the ID of the problem that tells a peer's story, and the first sentence; empty: it has none.
-func openingOf(peer admin.PeerInfo) (id, text string) {
+func openingOf(peer adminapi.PeerInfo) (id, text string) {
 	cause, _, _ := strings.Cut(peer.Fault.Cause, ": ") // an error's text would push the outcome off the screen
-	switch down := peer.State == admin.Dead || peer.State == admin.Left; {
+	switch down := peer.State == adminapi.Dead || peer.State == adminapi.Left; {
 	case peer.Restarting:
 	case down && peer.Fault.Ability != "":
-		return admin.PeerID(peer.Name, admin.Unfit), fmt.Sprintf("%s is down; before that, %s.", peer.Name, cause)
+		return adminapi.PeerID(peer.Name, adminapi.Unfit), fmt.Sprintf("%s is down; before that, %s.", peer.Name, cause)
 	case down:
-		return admin.PeerID(peer.Name, admin.Away), peer.Name + " is down."
+		return adminapi.PeerID(peer.Name, adminapi.Away), peer.Name + " is down."
 	case peer.Fitness == fitness.Unfit:
-		return admin.PeerID(peer.Name, admin.Unfit), fmt.Sprintf("%s cannot do its work: %s.", peer.Name, cause)
+		return adminapi.PeerID(peer.Name, adminapi.Unfit), fmt.Sprintf("%s cannot do its work: %s.", peer.Name, cause)
 	}
 	return "", ""
 }
 
 // Ending is the remark that closes the story of a problem which has ended. It is zero for other problems, and while
 // the peer is neither well nor removed.
-func Ending(p admin.Problem, peers []admin.PeerInfo) admin.Problem {
-	remark := func(id, what string) admin.Problem {
-		return admin.Problem{
-			ID: id, Severity: admin.Remark, Ends: p.ID, What: what + " after " + roughly(p.Ended.Sub(p.Since)) + ".",
+func Ending(p adminapi.Problem, peers []adminapi.PeerInfo) adminapi.Problem {
+	remark := func(id, what string) adminapi.Problem {
+		return adminapi.Problem{
+			ID: id, Severity: adminapi.Remark, Ends: p.ID, What: what + " after " + roughly(p.Ended.Sub(p.Since)) + ".",
 			Do: "nothing: that was at " + p.Ended.UTC().Format("15:04 UTC") + "; `rookery problems` lists what happened",
 		}
 	}
-	if p.ID == admin.QuorumID {
+	if p.ID == adminapi.QuorumID {
 		return remark("cluster/back", "The quorum is back")
 	}
 	name, _, _ := strings.Cut(strings.TrimPrefix(p.ID, "peer/"), "/")
-	if p.ID == admin.PeerID(name, admin.Away) && len(peers) > 0 &&
-		!slices.ContainsFunc(peers, func(peer admin.PeerInfo) bool { return peer.Name == name }) {
-		return remark(admin.PeerID(name, "removed"), name+" has been removed from the cluster")
+	if p.ID == adminapi.PeerID(name, adminapi.Away) && len(peers) > 0 &&
+		!slices.ContainsFunc(peers, func(peer adminapi.PeerInfo) bool { return peer.Name == name }) {
+		return remark(adminapi.PeerID(name, "removed"), name+" has been removed from the cluster")
 	}
 	for _, peer := range peers {
 		switch {
-		case p.ID == admin.PeerID(peer.Name, admin.Away) && peer.State == admin.Alive:
-			return remark(admin.PeerID(peer.Name, "back"), peer.Name+" is back")
-		case p.ID == admin.PeerID(peer.Name, admin.Unfit) && works(peer):
-			return remark(admin.PeerID(peer.Name, "fit"), peer.Name+" works again")
+		case p.ID == adminapi.PeerID(peer.Name, adminapi.Away) && peer.State == adminapi.Alive:
+			return remark(adminapi.PeerID(peer.Name, "back"), peer.Name+" is back")
+		case p.ID == adminapi.PeerID(peer.Name, adminapi.Unfit) && works(peer):
+			return remark(adminapi.PeerID(peer.Name, "fit"), peer.Name+" works again")
 		}
 	}
-	return admin.Problem{}
+	return adminapi.Problem{}
 }
 
 func roughly(d time.Duration) string {
@@ -145,8 +145,8 @@ func roughly(d time.Duration) string {
 
 // incident is the failure of one peer.
 type incident struct {
-	peer   admin.PeerInfo
-	peers  []admin.PeerInfo
+	peer   adminapi.PeerInfo
+	peers  []adminapi.PeerInfo
 	now    Objects
 	before Snapshot
 	fenced func(*corev1.Pod) bool // nil: no pod is stopped for the lack of a quorum
@@ -245,7 +245,7 @@ func (in incident) outlook() string {
 		return ""
 	}
 	until := "back"
-	if in.peer.State == admin.Alive {
+	if in.peer.State == adminapi.Alive {
 		until = "repaired"
 	}
 	return fmt.Sprintf(" Until %s is %s, %s failure would stop the site.", in.peer.Name, until, plural(failed, "a second", "another"))
@@ -254,7 +254,7 @@ func (in incident) outlook() string {
 // consequences are the IDs of the problems that follow from the failure, if they are found.
 func (in incident) consequences(apps []application) map[string]bool {
 	name := in.peer.Name
-	ids := map[string]bool{admin.PeerID(name, admin.Away): true, "volumes/" + name + "/silent": true}
+	ids := map[string]bool{adminapi.PeerID(name, adminapi.Away): true, "volumes/" + name + "/silent": true}
 	for _, a := range apps {
 		ids[strings.ToLower(a.kind)+"/"+a.namespace+"/"+a.name] = a.displaced
 	}
@@ -268,27 +268,27 @@ func (in incident) consequences(apps []application) map[string]bool {
 
 // Standstill gives the problem of the lost quorum its Story, from the objects as they last were. needsLease tells of a
 // pod that it is stopped without a quorum.
-func Standstill(found []admin.Problem, s admin.Status, o Objects, needsLease func(*corev1.Pod) bool) {
-	at := slices.IndexFunc(found, func(p admin.Problem) bool { return p.ID == admin.QuorumID })
+func Standstill(found []adminapi.Problem, s adminapi.Status, o Objects, needsLease func(*corev1.Pod) bool) {
+	at := slices.IndexFunc(found, func(p adminapi.Problem) bool { return p.ID == adminapi.QuorumID })
 	if at < 0 || len(s.Missing) == 0 || LeftBehind(s) != "" {
 		return
 	}
 	peers := slices.Clone(s.Peers)
 	for i, peer := range peers {
 		if slices.Contains(s.Missing, peer.Name) { // gossip may not have missed it yet
-			peers[i].State = admin.Dead
+			peers[i].State = adminapi.Dead
 		}
 	}
-	apps := incident{peer: admin.PeerInfo{Name: s.Missing[0]}, peers: peers, now: o, fenced: needsLease}.applications()
+	apps := incident{peer: adminapi.PeerInfo{Name: s.Missing[0]}, peers: peers, now: o, fenced: needsLease}.applications()
 	found[at].Story = fmt.Sprintf("%s %s not answer, so there is no quorum and nothing can be changed.%s",
 		few(s.Missing), plural(len(s.Missing), "does", "do"), outcome(apps))
 }
 
 // WithoutQuorum puts the problems whose cure is a failover under the lost quorum, which has to be cured first.
-func WithoutQuorum(found []admin.Problem) {
+func WithoutQuorum(found []adminapi.Problem) {
 	for i, p := range found {
 		if p.Failover {
-			found[i].Cause, found[i].Cure, found[i].See = admin.QuorumID, admin.Cure{}, ""
+			found[i].Cause, found[i].Cure, found[i].See = adminapi.QuorumID, adminapi.Cure{}, ""
 			found[i].Do = "restore the quorum first: no volume fails over without one"
 		}
 	}
@@ -296,10 +296,10 @@ func WithoutQuorum(found []admin.Problem) {
 
 // WithoutRoom rewords the problems whose cure is a failover, while a leader records none for lack of room. An empty
 // name changes nothing.
-func WithoutRoom(found []admin.Problem, leader string) {
+func WithoutRoom(found []adminapi.Problem, leader string) {
 	for i, p := range found {
 		if p.Failover && leader != "" {
-			found[i].Cure, found[i].See = admin.Cure{}, ""
+			found[i].Cure, found[i].See = adminapi.Cure{}, ""
 			found[i].What += ". No volume fails over while the disk of the leader " + leader + " is full"
 			found[i].Do = "free space on " + leader + ", or bring the other peers back"
 		}

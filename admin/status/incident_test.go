@@ -100,8 +100,8 @@ func TestIncidents(t *testing.T) {
 		last := LastWorking{}.With(peersOf(alive), Snapshot{Pods: was.Pods, Volumes: was.Volumes}).
 			With(peers, Snapshot{Pods: now.Pods, Volumes: now.Volumes}).
 			WithCopies(map[string]CopyTimes{"h1": {"idle": {"h2": noon.Add(-20 * time.Second)}}})
-		found := append(Facts{Status: admin.Status{Peers: peers}}.peers(), admin.Problem{ID: blog}, admin.Problem{ID: data})
-		var cause admin.Problem
+		found := append(Facts{Status: adminapi.Status{Peers: peers}}.peers(), adminapi.Problem{ID: blog}, adminapi.Problem{ID: data})
+		var cause adminapi.Problem
 		var follows []string
 		for _, p := range Incidents(found, peers, now, last) {
 			if p.Story != "" {
@@ -117,7 +117,7 @@ func TestIncidents(t *testing.T) {
 }
 
 func TestStandstill(t *testing.T) {
-	s := admin.Status{Peers: peersOf("h1:voter:away h2:voter h3:voter"), Missing: []string{"h1", "h3"}}
+	s := adminapi.Status{Peers: peersOf("h1:voter:away h2:voter h3:voter"), Missing: []string{"h1", "h3"}}
 	found := Facts{Status: s}.quorum()
 	Standstill(found, s, placed(t, "blog@h3 notes@h2 web@h2"), func(pod *corev1.Pod) bool { return pod.UID != "web@h2" })
 	const want = "h1 and h3 do not answer, so there is no quorum and nothing can be changed. 1 of 3 applications runs; " +
@@ -130,10 +130,10 @@ func TestStandstill(t *testing.T) {
 func TestEnding(t *testing.T) {
 	for id, want := range map[string]string{
 		"peer/h1/away": "h1 is back after 4 min.", "peer/h1/unfit": "h1 works again after 4 min.",
-		admin.QuorumID: "The quorum is back after 4 min.", "peer/h2/unfit": "", "peer/h2/away": "", "peer/h1/dns": "",
+		adminapi.QuorumID: "The quorum is back after 4 min.", "peer/h2/unfit": "", "peer/h2/away": "", "peer/h1/dns": "",
 		"peer/h9/away": "h9 has been removed from the cluster after 4 min.",
 	} {
-		p := admin.Problem{ID: id, Since: noon, Ended: noon.Add(250 * time.Second)}
+		p := adminapi.Problem{ID: id, Since: noon, Ended: noon.Add(250 * time.Second)}
 		if got := Ending(p, peersOf("h1:leader h2:voter:away")).What; got != want {
 			t.Errorf("%s: %q, want %q", id, got, want)
 		}
@@ -146,15 +146,15 @@ func TestAnUndoIsNoOutage(t *testing.T) {
 		unready(o, time.Hour)
 		o.Checkpoints = append(o.Checkpoints, parse[checkpoint.Checkpoint](
 			`{metadata: {namespace: shop}, spec: {workloads: [{kind: Deployment, name: web}]}, status: {phase: %s}}`, phase))
-		if p := o.Problems()[0]; p.ID != "deployment/shop/web" || (p.Severity == admin.Critical) != want {
+		if p := o.Problems()[0]; p.ID != "deployment/shop/web" || (p.Severity == adminapi.Critical) != want {
 			t.Errorf("%s: %+v", phase, p)
 		}
 	}
 }
 
 func TestNoFailoverIsAdvisedWithoutAQuorum(t *testing.T) {
-	found := []admin.Problem{{Do: "promote", Failover: true}, {Do: "delete the pod", Failover: true}, {Do: "free space to fail over"}}
-	if WithoutQuorum(found); found[0].Cause != admin.QuorumID || found[1].Do != found[0].Do || found[2].Cause != "" {
+	found := []adminapi.Problem{{Do: "promote", Failover: true}, {Do: "delete the pod", Failover: true}, {Do: "free space to fail over"}}
+	if WithoutQuorum(found); found[0].Cause != adminapi.QuorumID || found[1].Do != found[0].Do || found[2].Cause != "" {
 		t.Errorf("%+v", found)
 	}
 }

@@ -76,9 +76,9 @@ func TestStandbysMustGetAnswers(t *testing.T) {
 		"holds, answered, answered": "b c", "holds, silent, answered": "c", "holds, silent, silent": "",
 	} {
 		o := lanSite(reports)
-		o.LAN.Site = []admin.SiteAddress{{Address: "192.0.2.9", Holder: "a", Standby: []string{"b", "c"}}}
-		s := admin.Status{
-			Problems: o.Problems(), Addresses: o.LAN.Site, Peers: []admin.PeerInfo{{State: admin.Alive}, {State: admin.Alive}},
+		o.LAN.Site = []adminapi.SiteAddress{{Address: "192.0.2.9", Holder: "a", Standby: []string{"b", "c"}}}
+		s := adminapi.Status{
+			Problems: o.Problems(), Addresses: o.LAN.Site, Peers: []adminapi.PeerInfo{{State: adminapi.Alive}, {State: adminapi.Alive}},
 		}
 		if got := strings.Join(SoundStandbys(s)[0].Standby, " "); got != want || (AddressNote(s) != "") != (want == "") {
 			t.Errorf("%s: %q and %q, want %q", reports, got, AddressNote(s), want)

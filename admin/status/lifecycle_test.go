@@ -68,7 +68,7 @@ func TestAPeerThatIsTooOldForOptions(t *testing.T) {
 	}
 	o.Pods[0].Annotations = map[string]string{podoptions.Annotation: "{}"}
 	problems := o.Problems()
-	if !slices.ContainsFunc(problems, func(p admin.Problem) bool { return p.ID == "peer/b/options" }) {
+	if !slices.ContainsFunc(problems, func(p adminapi.Problem) bool { return p.ID == "peer/b/options" }) {
 		t.Errorf("with one: %+v", problems)
 	}
 }

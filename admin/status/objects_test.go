@@ -316,7 +316,7 @@ func TestObjects(t *testing.T) {
 			}
 			p := got[0]
 			if p.Severity == "" {
-				p.Severity = admin.Warning
+				p.Severity = adminapi.Warning
 			}
 			if p.ID+" "+p.Severity+" "+p.Early != head || !strings.Contains(p.What, text) || p.Do == "" {
 				t.Errorf("got %+v, want %q", p, c.want)

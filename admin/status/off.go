@@ -8,26 +8,26 @@ import (
 )
 
 // switchedOff is the remark on a peer that is off on purpose, or about to be.
-func switchedOff(peer admin.PeerInfo) admin.Problem {
-	p := admin.Problem{ID: admin.PeerID(peer.Name, "off"), Severity: admin.Remark}
+func switchedOff(peer adminapi.PeerInfo) adminapi.Problem {
+	p := adminapi.Problem{ID: adminapi.PeerID(peer.Name, "off"), Severity: adminapi.Remark}
 	if peer.SwitchedOff() {
 		p.What = "peer " + peer.Name + " is switched off on purpose"
 		p.Do = "switch it on when it is needed: it rejoins by itself"
 		return p
 	}
 	p.What = "peer " + peer.Name + " may be switched off: it has no vote, and gets no new pods"
-	if peer.Role == admin.Leader || peer.Role == admin.Voter {
-		p.Severity, p.Early = admin.Warning, admin.Remark
+	if peer.Role == adminapi.Leader || peer.Role == adminapi.Voter {
+		p.Severity, p.Early = adminapi.Warning, adminapi.Remark
 		p.What = "peer " + peer.Name + " must not be switched off yet: no healthy peer has taken over its vote"
 	}
 	p.Do = "to use it again: `rookery uncordon " + peer.Name + "`"
-	p.Cure = admin.Cure{Action: admin.CureUncordon, Label: "Uncordon"}
+	p.Cure = adminapi.Cure{Action: adminapi.CureUncordon, Label: "Uncordon"}
 	return p
 }
 
 // WhileOff returns the problems without the alerts that the user has asked for by leaving only one machine on. Volumes
 // that lack a copy become remarks. Of workloads, [Survival] says it in one sentence.
-func WhileOff(found []admin.Problem, peers []admin.PeerInfo) (all []admin.Problem) {
+func WhileOff(found []adminapi.Problem, peers []adminapi.PeerInfo) (all []adminapi.Problem) {
 	var on, off []string
 	for _, peer := range peers {
 		if peer.Off {
@@ -40,11 +40,11 @@ func WhileOff(found []admin.Problem, peers []admin.PeerInfo) (all []admin.Proble
 		return found
 	}
 	for _, p := range found {
-		if p.LostWith == on[0] && !p.Failover && p.Severity != admin.Critical {
+		if p.LostWith == on[0] && !p.Failover && p.Severity != adminapi.Critical {
 			if strings.HasSuffix(p.ID, "/survival") && nounOf(p.Object) == "application" {
 				continue
 			}
-			p.Severity, p.Cause, p.Do = admin.Remark, "", "it is copied again when "+joined(off, "or")+" is switched on"
+			p.Severity, p.Cause, p.Do = adminapi.Remark, "", "it is copied again when "+joined(off, "or")+" is switched on"
 		}
 		all = append(all, p)
 	}
@@ -52,8 +52,8 @@ func WhileOff(found []admin.Problem, peers []admin.PeerInfo) (all []admin.Proble
 }
 
 // absence is the word for the peers that do not work.
-func absence(peers []admin.PeerInfo) string {
-	if slices.ContainsFunc(peers, func(p admin.PeerInfo) bool { return !works(p) && !p.Off }) {
+func absence(peers []adminapi.PeerInfo) string {
+	if slices.ContainsFunc(peers, func(p adminapi.PeerInfo) bool { return !works(p) && !p.Off }) {
 		return "away"
 	}
 	return "off"

@@ -8,15 +8,15 @@ import (
 )
 
 func TestPeersThatAreOffRaiseNoAlert(t *testing.T) {
-	s := admin.Status{Quorum: true, Peers: []admin.PeerInfo{
-		{Name: "h1", State: admin.Alive, Role: admin.Leader},
-		{Name: "h2", State: admin.Alive, Role: admin.Replica, Off: true},
-		{Name: "h3", State: admin.Dead, Role: admin.Replica, Off: true},
+	s := adminapi.Status{Quorum: true, Peers: []adminapi.PeerInfo{
+		{Name: "h1", State: adminapi.Alive, Role: adminapi.Leader},
+		{Name: "h2", State: adminapi.Alive, Role: adminapi.Replica, Off: true},
+		{Name: "h3", State: adminapi.Dead, Role: adminapi.Replica, Off: true},
 	}}
 	found := append(Facts{Status: s}.peers(),
-		admin.Problem{ID: "deployment/shop/web/survival", LostWith: "h1"},
-		admin.Problem{ID: "volume/shop/alone", LostWith: "h1"},
-		admin.Problem{ID: "volume/shop/waits", LostWith: "h1", Failover: true, Severity: admin.Critical})
+		adminapi.Problem{ID: "deployment/shop/web/survival", LostWith: "h1"},
+		adminapi.Problem{ID: "volume/shop/alone", LostWith: "h1"},
+		adminapi.Problem{ID: "volume/shop/waits", LostWith: "h1", Failover: true, Severity: adminapi.Critical})
 	var got []string
 	for _, p := range WhileOff(found, s.Peers) {
 		got = append(got, p.ID+" "+p.Severity)

@@ -11,12 +11,12 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 )
 
-func (f Facts) quorum() []admin.Problem {
+func (f Facts) quorum() []adminapi.Problem {
 	if f.Status.Quorum {
 		return nil
 	}
-	p := admin.Problem{
-		ID: admin.QuorumID, Severity: admin.Critical, Patience: electionTime,
+	p := adminapi.Problem{
+		ID: adminapi.QuorumID, Severity: adminapi.Critical, Patience: electionTime,
 		What: "there is no quorum: nothing can be changed, and pods that must not run twice are paused",
 		Do: "start or reconnect the missing peers; the cluster recovers when a majority is back. " +
 			"If they are lost for good: `rookery recover`. If the cluster was restored from a backup meanwhile, do neither: " +
@@ -34,10 +34,10 @@ func (f Facts) quorum() []admin.Problem {
 			p.Patience = rebootTime
 		}
 	}
-	return []admin.Problem{p}
+	return []adminapi.Problem{p}
 }
 
-func (f Facts) peers() (all []admin.Problem) {
+func (f Facts) peers() (all []adminapi.Problem) {
 	for _, peer := range f.Status.Peers {
 		if peer.Off {
 			all = append(all, switchedOff(peer))
@@ -45,12 +45,12 @@ func (f Facts) peers() (all []admin.Problem) {
 		if peer.SwitchedOff() {
 			continue
 		}
-		away := admin.Problem{ID: admin.PeerID(peer.Name, admin.Away)}
+		away := adminapi.Problem{ID: adminapi.PeerID(peer.Name, adminapi.Away)}
 		if f.Announced[peer.Name] {
 			away.Patience = rebootTime
 		}
 		switch peer.State {
-		case admin.Dead, admin.Left:
+		case adminapi.Dead, adminapi.Left:
 			away.What = fmt.Sprintf("peer %s (%s) does not answer", peer.Name, peer.Address)
 			if away.Do = "check its power, cable and `systemctl status rookery`"; f.Announced[peer.Name] {
 				away.Do = "switch it on again, or run `systemctl start rookery` there"
@@ -63,13 +63,13 @@ func (f Facts) peers() (all []admin.Problem) {
 				away.Do += "; if it is gone for good: `rookery peers remove " + peer.Name + "`"
 			}
 			all = append(all, away)
-		case admin.Joining:
-			if f.Now.Sub(peer.Joined) >= admin.JoinTime { // so this daemon has only just started
+		case adminapi.Joining:
+			if f.Now.Sub(peer.Joined) >= adminapi.JoinTime { // so this daemon has only just started
 				away.What = fmt.Sprintf("peer %s (%s) has not answered yet", peer.Name, peer.Address)
 				away.Do = "ask again in a few seconds"
 				all = append(all, away)
 			}
-		case admin.Suspect:
+		case adminapi.Suspect:
 			away.What, away.Do = fmt.Sprintf("peer %s answers only intermittently",
 				peer.Name), "if this lasts, check its cable or Wi-Fi, and its load"
 			all = append(all, away)
@@ -81,8 +81,8 @@ func (f Facts) peers() (all []admin.Problem) {
 			all = append(all, fullDisk(peer))
 		}
 		if peer.Outdated {
-			all = append(all, admin.Problem{
-				ID: admin.PeerID(peer.Name, "version"),
+			all = append(all, adminapi.Problem{
+				ID: adminapi.PeerID(peer.Name, "version"),
 				What: fmt.Sprintf("peer %s was downgraded to rookery %s, which cannot read all of the cluster's data: "+
 					"its pods may miss their Secrets, and it may not start again", peer.Name, peer.Version),
 				Do: fmt.Sprintf("install the version of the other peers on %s (`rookery peers` lists them)", peer.Name),
@@ -93,13 +93,13 @@ func (f Facts) peers() (all []admin.Problem) {
 }
 
 // fullDisk says what becomes of a peer whose disk is nearly full.
-func fullDisk(peer admin.PeerInfo) admin.Problem {
+func fullDisk(peer adminapi.PeerInfo) adminapi.Problem {
 	means := "it hands over leadership, and stops receiving the cluster's changes if the disk fills up"
-	if peer.Role == admin.Leader {
+	if peer.Role == adminapi.Leader {
 		means = "no other peer can take over as leader; when 16 MB are left, changes of the cluster begin to fail"
 	}
-	return admin.Problem{
-		ID: admin.PeerID(peer.Name, "disk"), Severity: admin.Critical,
+	return adminapi.Problem{
+		ID: adminapi.PeerID(peer.Name, "disk"), Severity: adminapi.Critical,
 		What: fmt.Sprintf("the disk of peer %s, which has its data directory, is nearly full: %s", peer.Name, means),
 		Do: fmt.Sprintf("free space on %s until `df -h` shows at least 128 MB for that disk; "+
 			"it recovers a minute later", peer.Name),
@@ -107,12 +107,12 @@ func fullDisk(peer admin.PeerInfo) admin.Problem {
 }
 
 // nodes compares the peers that live with their Nodes: each is to have one that takes pods.
-func (f Facts) nodes() (all []admin.Problem) {
+func (f Facts) nodes() (all []adminapi.Problem) {
 	for _, peer := range f.Status.Peers {
-		if peer.State != admin.Alive || peer.Witness || peer.Fitness == fitness.Unfit {
+		if peer.State != adminapi.Alive || peer.Witness || peer.Fitness == fitness.Unfit {
 			continue
 		}
-		p := admin.Problem{ID: admin.PeerID(peer.Name, "node"), Early: admin.Hidden, Do: admin.ReadLog(peer.Name)}
+		p := adminapi.Problem{ID: adminapi.PeerID(peer.Name, "node"), Early: adminapi.Hidden, Do: adminapi.ReadLog(peer.Name)}
 		i := slices.IndexFunc(f.Nodes, func(n *corev1.Node) bool { return n.Name == peer.Name })
 		if i < 0 {
 			p.What = fmt.Sprintf("peer %s has no Node, and so gets no pods", peer.Name)
@@ -122,15 +122,15 @@ func (f Facts) nodes() (all []admin.Problem) {
 		if ready := readiness(f.Nodes[i]); ready.Status != corev1.ConditionTrue {
 			p.What, p.Patience = reasoned("peer "+peer.Name+" is not ready, and gets no pods", ready.Reason, ready.Message), busyTime
 			if ready.Reason == "ContainerEngineUnavailable" {
-				p.ID = admin.PeerID(peer.Name, "podman") // the peer says it better, if it can
+				p.ID = adminapi.PeerID(peer.Name, "podman") // the peer says it better, if it can
 			}
 			all = append(all, p)
 		}
 		if f.Nodes[i].Spec.Unschedulable && !peer.Off {
-			all = append(all, admin.Problem{
-				ID: admin.PeerID(peer.Name, "cordoned"), Severity: admin.Remark,
+			all = append(all, adminapi.Problem{
+				ID: adminapi.PeerID(peer.Name, "cordoned"), Severity: adminapi.Remark,
 				What: fmt.Sprintf("peer %s is cordoned: it gets no new pods", peer.Name), Do: "`rookery uncordon " + peer.Name + "`",
-				Cure: admin.Cure{Action: admin.CureUncordon, Label: "Uncordon"},
+				Cure: adminapi.Cure{Action: adminapi.CureUncordon, Label: "Uncordon"},
 			})
 		}
 	}
@@ -146,23 +146,23 @@ func readiness(node *corev1.Node) (ready corev1.NodeCondition) {
 }
 
 // voters says that the cluster would have no quorum after the loss of one peer, although all are there.
-func (f Facts) voters() []admin.Problem {
+func (f Facts) voters() []adminapi.Problem {
 	peers := f.Status.Peers
-	p := admin.Problem{ID: "survival/quorum"}
+	p := adminapi.Problem{ID: "survival/quorum"}
 	switch len(peers) {
 	case 1:
-		p.Severity, p.What = admin.Remark, "this site is one machine: nothing here survives its loss"
-		p.See, p.Do = admin.SeeBackups, "back up to another machine with `rookery backup schedule DESTINATION`; "+
+		p.Severity, p.What = adminapi.Remark, "this site is one machine: nothing here survives its loss"
+		p.See, p.Do = adminapi.SeeBackups, "back up to another machine with `rookery backup schedule DESTINATION`; "+
 			"`rookery token create` prints how to add machines"
 	case 2:
-		p.Early, p.Patience = admin.Remark, longTime
+		p.Early, p.Patience = adminapi.Remark, longTime
 		p.What = "this site has two peers: if the one that votes is lost, nothing can be changed and no pod is moved"
 		p.Do = "add a third peer; a very small machine is enough as a witness (`rookery up --witness`)"
 		if slices.ContainsFunc(f.Nodes, func(n *corev1.Node) bool { return accepted(n) }) {
-			p.Severity = admin.Remark
+			p.Severity = adminapi.Remark
 		}
 	default:
 		return nil
 	}
-	return []admin.Problem{p}
+	return []adminapi.Problem{p}
 }

@@ -26,12 +26,12 @@ const (
 
 // Pods counts pods. Each that is not Ready, and not only takes its time, is named with the reason.
 // warning is what an Event says of a pod that does not get on, or empty; it is asked for few.
-func Pods(pods []*corev1.Pod, now time.Time, warning func(*corev1.Pod) string) admin.Pods {
+func Pods(pods []*corev1.Pod, now time.Time, warning func(*corev1.Pod) string) adminapi.Pods {
 	pods = slices.Clone(pods)
 	slices.SortFunc(pods, func(a, b *corev1.Pod) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
-	out := admin.Pods{ByPeer: map[string]int{}}
+	out := adminapi.Pods{ByPeer: map[string]int{}}
 	for _, pod := range pods {
 		if pod.Status.Phase == corev1.PodSucceeded || podoptions.Done(pod) || replaced(pod, pods) {
 			continue

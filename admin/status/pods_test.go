@@ -51,15 +51,15 @@ func TestAdviceGoesByTheReasonWhateverTheContainerSays(t *testing.T) {
 	const said = `message: 'x: ErrImagePull: "db" not found, and is not restarted'`
 	for _, tt := range []struct {
 		status, do string
-		see        admin.Topic
+		see        adminapi.Topic
 	}{
-		{`containerStatuses: [{state: {waiting: {reason: ErrImageNeverPull}}}]`, "rookery image load", admin.SeeImage},
+		{`containerStatuses: [{state: {waiting: {reason: ErrImageNeverPull}}}]`, "rookery image load", adminapi.SeeImage},
 		{`containerStatuses: [{state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {exitCode: 1, ` + said + `}}}]`,
-			"why it crashed: `rookery crashes -n shop web`", admin.SeeLogs},
+			"why it crashed: `rookery crashes -n shop web`", adminapi.SeeLogs},
 		{`containerStatuses: [{name: c, state: {running: {}}}], conditions: [{type: state.rookery.io/c, reason: Unhealthy, ` + said + `}]`,
-			"check the pod's events", admin.SeeEvents},
+			"check the pod's events", adminapi.SeeEvents},
 		{`conditions: [{type: PodScheduled, status: "False", reason: Unschedulable, message: 1 Insufficient cpu}]`,
-			"lower the pod's resource requests", admin.SeeEvents},
+			"lower the pod's resource requests", adminapi.SeeEvents},
 	} {
 		pod := parse[corev1.Pod](`{metadata: {namespace: shop, name: web}, status: {%s}}`, tt.status)
 		if p := obstacleOf(pod).problem("", pod); !strings.Contains(p.Do, tt.do) || p.See != tt.see {

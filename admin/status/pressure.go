@@ -11,7 +11,7 @@ import (
 )
 
 // pressure names the peers that are short of something. What a dead one said last is no news.
-func (f Facts) pressure() (all []admin.Problem) {
+func (f Facts) pressure() (all []adminapi.Problem) {
 	shortages := map[corev1.NodeConditionType]struct{ of, shownBy string }{
 		corev1.NodeMemoryPressure: {"memory", "ps aux --sort=-rss | head"},
 		corev1.NodeDiskPressure:   {"disk space", "df -h; df -i"},
@@ -19,13 +19,13 @@ func (f Facts) pressure() (all []admin.Problem) {
 	}
 	for _, peer := range f.Status.Peers {
 		i := slices.IndexFunc(f.Nodes, func(n *corev1.Node) bool { return n.Name == peer.Name })
-		if i < 0 || peer.State != admin.Alive {
+		if i < 0 || peer.State != adminapi.Alive {
 			continue
 		}
 		for _, c := range f.Nodes[i].Status.Conditions {
 			if short, ok := shortages[c.Type]; ok && c.Status == corev1.ConditionTrue {
-				all = append(all, admin.Problem{
-					ID: admin.PeerID(peer.Name, strings.ToLower(string(c.Type))),
+				all = append(all, adminapi.Problem{
+					ID: adminapi.PeerID(peer.Name, strings.ToLower(string(c.Type))),
 					What: fmt.Sprintf("peer %s is short of %s (%s): new pods prefer other peers, and a pod is stopped if that helps",
 						peer.Name, short.of, c.Type),
 					Do: fmt.Sprintf("free %s on %s (see `%s`)", short.of, peer.Name, short.shownBy),

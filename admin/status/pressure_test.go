@@ -18,16 +18,16 @@ func TestPressure(t *testing.T) {
 		status    corev1.ConditionStatus
 		want      string
 	}{
-		{admin.Alive, corev1.NodeDiskPressure, corev1.ConditionTrue, "peer b is short of disk space"},
-		{admin.Alive, corev1.NodeMemoryPressure, corev1.ConditionTrue, "peer b is short of memory"},
-		{admin.Alive, corev1.NodeDiskPressure, corev1.ConditionFalse, ""},
-		{admin.Alive, corev1.NodeReady, corev1.ConditionTrue, ""},
-		{admin.Dead, corev1.NodeDiskPressure, corev1.ConditionTrue, "does not answer"},
+		{adminapi.Alive, corev1.NodeDiskPressure, corev1.ConditionTrue, "peer b is short of disk space"},
+		{adminapi.Alive, corev1.NodeMemoryPressure, corev1.ConditionTrue, "peer b is short of memory"},
+		{adminapi.Alive, corev1.NodeDiskPressure, corev1.ConditionFalse, ""},
+		{adminapi.Alive, corev1.NodeReady, corev1.ConditionTrue, ""},
+		{adminapi.Dead, corev1.NodeDiskPressure, corev1.ConditionTrue, "does not answer"},
 	} {
 		node := &corev1.Node{Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: tt.condition, Status: tt.status}}}}
 		node.Name = "b"
-		peers := []admin.PeerInfo{{Name: "witness", State: admin.Alive}, {Name: "b", State: tt.state}}
-		f := Facts{Nodes: []*corev1.Node{node}, Status: admin.Status{Quorum: true, Peers: peers}}
+		peers := []adminapi.PeerInfo{{Name: "witness", State: adminapi.Alive}, {Name: "b", State: tt.state}}
+		f := Facts{Nodes: []*corev1.Node{node}, Status: adminapi.Status{Quorum: true, Peers: peers}}
 		got := append(f.peers(), f.pressure()...)
 		if len(got) != min(1, len(tt.want)) || len(got) > 0 && !strings.Contains(got[0].What, tt.want) {
 			t.Errorf("it says %v, want %q", got, tt.want)

@@ -15,11 +15,11 @@ func TestAnUnfinishedProjectIsNamedAsComposeNamesIt(t *testing.T) {
 		t.Fatalf("%+v", all)
 	}
 	p := all[0]
-	if p.ID != "project/my-app/my_app/unfinished" || p.Object != (admin.Object{Kind: "Project", Namespace: "my-app", Name: "my_app"}) ||
+	if p.ID != "project/my-app/my_app/unfinished" || p.Object != (adminapi.Object{Kind: "Project", Namespace: "my-app", Name: "my_app"}) ||
 		!strings.Contains(p.Do, "`rookery compose -p my_app down`") {
 		t.Errorf("%+v", p)
 	}
-	if p.Early != admin.Hidden {
+	if p.Early != adminapi.Hidden {
 		t.Error("an `up` that is under way is a problem")
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // publishedPorts are the clashes of published ports with other objects, which admission has only warned of or could
 // not see. Each peer tells of those with its programs itself.
-func (c comparison) publishedPorts() (all []admin.Problem) {
+func (c comparison) publishedPorts() (all []adminapi.Problem) {
 	for _, s := range c.Services {
 		if !published.Is(s) || s.DeletionTimestamp != nil {
 			continue
@@ -23,20 +23,20 @@ func (c comparison) publishedPorts() (all []admin.Problem) {
 		ports, err := published.Of(s)
 		if err != nil {
 			what := "publishes nothing: " + err.Error()
-			all = append(all, c.about("Service", s, admin.Problem{
+			all = append(all, c.about("Service", s, adminapi.Problem{
 				ID: "published", What: what, Redacted: what,
 				Do: "correct the annotation: " + command("edit service", s),
 			}))
 			continue
 		}
 		if lost := c.lostPorts(s, ports, false); lost != "" {
-			all = append(all, c.about("Service", s, admin.Problem{
-				ID: "published", Early: admin.Hidden, Patience: settleTime,
+			all = append(all, c.about("Service", s, adminapi.Problem{
+				ID: "published", Early: adminapi.Hidden, Patience: settleTime,
 				What: lost, Redacted: c.lostPorts(s, ports, true), Do: "give one of the two another port",
 			}))
 		}
 		if port, ok := c.ingressPort(ports); ok {
-			all = append(all, c.about("Service", s, admin.Problem{
+			all = append(all, c.about("Service", s, adminapi.Problem{
 				ID: "ingress", Patience: settleTime,
 				What: fmt.Sprintf("publishes %s, so no Ingress or Gateway is served there", port),
 				Do: "give it an Ingress or another port; or change ingress-http and ingress-https. If it is your own Traefik, " +

@@ -9,16 +9,16 @@ import (
 
 // WhileRestarting rewords the volumes that seem to wait for a peer whose daemon only restarts. Their pods still serve,
 // and a failover would lose their writes.
-func WhileRestarting(found []admin.Problem, peers []admin.PeerInfo) {
+func WhileRestarting(found []adminapi.Problem, peers []adminapi.PeerInfo) {
 	Objects{}.WhileRestarting(found, peers)
 }
 
 // WhileRestarting is the function of that name, with the aliases of the claims.
-func (o Objects) WhileRestarting(found []admin.Problem, peers []admin.PeerInfo) {
+func (o Objects) WhileRestarting(found []adminapi.Problem, peers []adminapi.PeerInfo) {
 	for i, p := range found {
-		restarts := func(peer admin.PeerInfo) bool { return peer.Restarting && peer.Name == p.LostWith }
-		if p.Cure.Action == admin.CurePromote && slices.ContainsFunc(peers, restarts) {
-			found[i].Severity, found[i].Cure, found[i].Cause = admin.Warning, admin.Cure{}, admin.PeerID(p.LostWith, admin.Away)
+		restarts := func(peer adminapi.PeerInfo) bool { return peer.Restarting && peer.Name == p.LostWith }
+		if p.Cure.Action == adminapi.CurePromote && slices.ContainsFunc(peers, restarts) {
+			found[i].Severity, found[i].Cure, found[i].Cause = adminapi.Warning, adminapi.Cure{}, adminapi.PeerID(p.LostWith, adminapi.Away)
 			found[i].What = fmt.Sprintf("the volume of claim %s waits for the daemon of %s, and is not copied meanwhile",
 				o.aliases().Name(p.Object.Namespace+"/"+p.Object.Name), p.LostWith)
 			found[i].Do = "start that daemon again, and nothing is lost"

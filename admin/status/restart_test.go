@@ -7,12 +7,12 @@ import (
 )
 
 func TestARestartAsksForNoFailover(t *testing.T) {
-	var found []admin.Problem
+	var found []adminapi.Problem
 	for _, peer := range []string{"restarting", "dead"} {
-		found = append(found, admin.Problem{LostWith: peer, Severity: admin.Critical, Cure: admin.Cure{Action: admin.CurePromote}})
+		found = append(found, adminapi.Problem{LostWith: peer, Severity: adminapi.Critical, Cure: adminapi.Cure{Action: adminapi.CurePromote}})
 	}
-	WhileRestarting(found, []admin.PeerInfo{{Name: "restarting", Restarting: true}, {Name: "dead"}})
-	if found[0].Severity != admin.Warning || found[0].Cure.Action != "" || found[1].Cure.Action != admin.CurePromote {
+	WhileRestarting(found, []adminapi.PeerInfo{{Name: "restarting", Restarting: true}, {Name: "dead"}})
+	if found[0].Severity != adminapi.Warning || found[0].Cure.Action != "" || found[1].Cure.Action != adminapi.CurePromote {
 		t.Errorf("got %+v", found)
 	}
 }

@@ -16,7 +16,7 @@ import (
 const maxRetained = 3
 
 // retained is what a Source has not pruned, and nothing else uses. Deleting is advised only for what has no data.
-func (c comparison) retained(s *delivery.Source) (all []admin.Problem) {
+func (c comparison) retained(s *delivery.Source) (all []adminapi.Problem) {
 	if s.Status.Update != nil { // it may still need them
 		return nil
 	}
@@ -35,7 +35,7 @@ func (c comparison) retained(s *delivery.Source) (all []admin.Problem) {
 			names = append(names[:maxRetained], fmt.Sprintf("%d more", len(names)-maxRetained))
 		}
 		if len(names) > 0 {
-			all = append(all, admin.Problem{ID: id, Severity: admin.Remark, What: what + strings.Join(names, ", "), Do: do})
+			all = append(all, adminapi.Problem{ID: id, Severity: adminapi.Remark, What: what + strings.Join(names, ", "), Do: do})
 		}
 	}
 	remark("retained", "no longer declares these objects, which were not pruned: ",

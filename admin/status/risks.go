@@ -18,11 +18,11 @@ import (
 // Survival says whether everything would survive the loss of any one machine. Of workloads and replicated volumes it
 // believes the problems and remarks of s, which are there from the first look on, whatever their patience. local are
 // the risks of [LocalVolumes] and [VolumesOfTwo].
-func Survival(s admin.Status, local []admin.Risk) admin.Survival {
+func Survival(s adminapi.Status, local []adminapi.Risk) adminapi.Survival {
 	var machines, away []string
 	for _, peer := range s.Peers {
 		switch {
-		case peer.State == admin.Joining && !peer.Off:
+		case peer.State == adminapi.Joining && !peer.Off:
 		case !works(peer) || peer.Off:
 			away = append(away, peer.Name)
 		case !peer.Witness:
@@ -40,26 +40,26 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 	case len(machines) == 1:
 		return total(machines[0], sentence(away, how, "only "+machines[0]+" runs pods: nothing would survive its loss"))
 	}
-	local = slices.DeleteFunc(slices.Clone(local), func(r admin.Risk) bool { // it is lost already, which is a problem
-		return r.Peer != "" && !slices.ContainsFunc(s.Peers, func(peer admin.PeerInfo) bool { return peer.Name == r.Peer })
+	local = slices.DeleteFunc(slices.Clone(local), func(r adminapi.Risk) bool { // it is lost already, which is a problem
+		return r.Peer != "" && !slices.ContainsFunc(s.Peers, func(peer adminapi.PeerInfo) bool { return peer.Name == r.Peer })
 	})
 	risks := slices.Concat(quorumRisks(s.Peers), problemRisks(slices.Concat(s.Problems, s.Remarks)), local)
 	if len(risks) > 0 {
-		told := slices.DeleteFunc(slices.Clone(risks), func(r admin.Risk) bool { return slices.Contains(away, r.Peer) })
+		told := slices.DeleteFunc(slices.Clone(risks), func(r adminapi.Risk) bool { return slices.Contains(away, r.Peer) })
 		if len(told) == 0 { // else the next loss is the news: what is on a peer that is away has its problems
 			told = risks
 		}
-		return admin.Survival{Summary: sentence(away, how, summary(told)), Risks: risks}
+		return adminapi.Survival{Summary: sentence(away, how, summary(told)), Risks: risks}
 	}
 	clause := "everything would survive the loss of any one machine"
 	if len(away) > 0 {
 		clause = "all that runs would survive the loss of one more machine"
 	}
-	return admin.Survival{Survives: true, Summary: sentence(away, how, clause), Risks: []admin.Risk{}}
+	return adminapi.Survival{Survives: true, Summary: sentence(away, how, clause), Risks: []adminapi.Risk{}}
 }
 
 // AddressNote is [admin.Survival.Note].
-func AddressNote(s admin.Status) string {
+func AddressNote(s adminapi.Status) string {
 	machines := 0
 	for _, peer := range s.Peers {
 		if !peer.Witness && works(peer) {
@@ -89,15 +89,15 @@ func AddressNote(s admin.Status) string {
 }
 
 // total is the answer where one risk is that of everything.
-func total(peer, summary string) admin.Survival {
-	return admin.Survival{Summary: summary, Risks: []admin.Risk{{Peer: peer, What: summary}}}
+func total(peer, summary string) adminapi.Survival {
+	return adminapi.Survival{Summary: summary, Risks: []adminapi.Risk{{Peer: peer, What: summary}}}
 }
 
 // quorumRisks are the living voters, if there is none to spare.
-func quorumRisks(peers []admin.PeerInfo) (all []admin.Risk) {
+func quorumRisks(peers []adminapi.PeerInfo) (all []adminapi.Risk) {
 	voters, living := 0, []string{}
 	for _, peer := range peers {
-		if peer.Role == admin.Leader || peer.Role == admin.Voter {
+		if peer.Role == adminapi.Leader || peer.Role == adminapi.Voter {
 			if voters++; works(peer) {
 				living = append(living, peer.Name)
 			}
@@ -107,24 +107,24 @@ func quorumRisks(peers []admin.PeerInfo) (all []admin.Risk) {
 		return nil
 	}
 	for _, name := range living {
-		all = append(all, admin.Risk{
+		all = append(all, adminapi.Risk{
 			Peer: name, What: "without " + name + " there would be no quorum: nothing could be changed, and no pod would move",
 		})
 	}
 	return all
 }
 
-func problemRisks(problems []admin.Problem) (all []admin.Risk) {
+func problemRisks(problems []adminapi.Problem) (all []adminapi.Risk) {
 	for _, p := range problems {
 		if p.LostWith != "" || unknown(p) {
-			all = append(all, admin.Risk{Peer: p.LostWith, What: p.What, Object: p.Object})
+			all = append(all, adminapi.Risk{Peer: p.LostWith, What: p.What, Object: p.Object})
 		}
 	}
 	return all
 }
 
 // unknown tells whether a problem leaves open what would survive: facts are missing, or an earlier version has found it.
-func unknown(p admin.Problem) bool {
+func unknown(p adminapi.Problem) bool {
 	silent := strings.HasPrefix(p.ID, "volumes/") && strings.HasSuffix(p.ID, "/silent")
 	earlier := strings.Count(p.ID, "/") == 3 && strings.HasSuffix(p.ID, "/survival")
 	return silent || earlier || p.ID == "cluster/volumes" || p.ID == "cluster/objects"
@@ -132,19 +132,19 @@ func unknown(p admin.Problem) bool {
 
 // LocalVolumes are the claims whose files are on one machine only. That is as they ask, and so no problem. Those that
 // end with their pod do not count.
-func LocalVolumes(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) []admin.Risk {
+func LocalVolumes(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) []adminapi.Risk {
 	return volumeRisks(pvs, claims, volume.KindLocal, "%s is local: only %s has its files")
 }
 
 // VolumesOfTwo are the further risks of a site of two peers, which promotes no copy by itself: its replicated volumes.
-func VolumesOfTwo(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) []admin.Risk {
+func VolumesOfTwo(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) []adminapi.Risk {
 	return volumeRisks(pvs, claims, volume.KindReplicated,
 		"%s would need `rookery volumes promote` if %s failed: two peers without a witness have no automatic failover")
 }
 
 // volumeRisks has a risk for each claim with a volume of that kind. what is a format for the claim and its peer.
 func volumeRisks(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister, kind, what string) (
-	all []admin.Risk) {
+	all []adminapi.Risk) {
 	for _, pv := range pvs {
 		claim, home := volume.ClaimOf(pv, claims), volume.Home(pv)
 		if claim == nil || claim.Spec.VolumeName != pv.Name || claim.DeletionTimestamp != nil ||
@@ -152,26 +152,26 @@ func volumeRisks(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVo
 			continue
 		}
 		if owner := metav1.GetControllerOfNoCopy(claim); owner == nil || owner.Kind != "Pod" {
-			all = append(all, admin.Risk{
+			all = append(all, adminapi.Risk{
 				Peer: home, Object: objectOf("PersistentVolumeClaim", claim),
 				What: fmt.Sprintf(what, alias.Called(claim), home),
 			})
 		}
 	}
-	slices.SortFunc(all, func(a, b admin.Risk) int { return cmp.Compare(a.What, b.What) })
+	slices.SortFunc(all, func(a, b adminapi.Risk) int { return cmp.Compare(a.What, b.What) })
 	return all
 }
 
 // summary says what would not survive, and the loss of which machines.
-func summary(risks []admin.Risk) string {
+func summary(risks []adminapi.Risk) string {
 	var quorum bool
 	var peers, subjects []string
-	objects := map[string]map[admin.Object]bool{"application": {}, "volume": {}, "snapshot": {}}
+	objects := map[string]map[adminapi.Object]bool{"application": {}, "volume": {}, "snapshot": {}}
 	for _, r := range risks {
 		if r.Peer == "" {
 			continue
 		}
-		if peers = append(peers, r.Peer); r.Object == (admin.Object{}) {
+		if peers = append(peers, r.Peer); r.Object == (adminapi.Object{}) {
 			quorum = true
 		} else {
 			objects[nounOf(r.Object)][r.Object] = true
@@ -204,7 +204,7 @@ func summary(risks []admin.Risk) string {
 	return joined(subjects, "and") + " would not survive the loss of " + joined(peers, "or")
 }
 
-func nounOf(o admin.Object) string {
+func nounOf(o adminapi.Object) string {
 	switch o.Kind {
 	case "PersistentVolumeClaim", "PersistentVolume":
 		return "volume"

@@ -13,12 +13,12 @@ import (
 )
 
 // peersOf reads "NAME:ROLE[:away][:witness]" for each peer.
-func peersOf(text string) (all []admin.PeerInfo) {
+func peersOf(text string) (all []adminapi.PeerInfo) {
 	for word := range strings.FieldsSeq(text) {
 		parts := strings.Split(word, ":")
-		peer := admin.PeerInfo{Name: parts[0], Role: parts[1], State: admin.Alive, Witness: strings.Contains(word, ":witness")}
+		peer := adminapi.PeerInfo{Name: parts[0], Role: parts[1], State: adminapi.Alive, Witness: strings.Contains(word, ":witness")}
 		if strings.Contains(word, ":away") {
-			peer.State = admin.Dead
+			peer.State = adminapi.Dead
 		}
 		all = append(all, peer)
 	}
@@ -27,23 +27,23 @@ func peersOf(text string) (all []admin.PeerInfo) {
 
 func TestSurvival(t *testing.T) {
 	const three = "a:leader b:voter c:voter"
-	web, data := admin.ObjectOf("Deployment", "shop/web"), admin.ObjectOf("PersistentVolumeClaim", "shop/data")
+	web, data := adminapi.ObjectOf("Deployment", "shop/web"), adminapi.ObjectOf("PersistentVolumeClaim", "shop/data")
 	for _, c := range []struct {
 		peers    string
-		problems []admin.Problem
-		local    []admin.Risk
+		problems []adminapi.Problem
+		local    []adminapi.Risk
 		want     string
 		risks    int
 	}{
 		{peers: three, want: "Everything would survive the loss of any one machine."},
 		{peers: "a:leader b:voter w:voter:witness", want: "Everything would survive the loss of any one machine."},
-		{peers: three, problems: []admin.Problem{{ID: "deployment/shop/survival", Object: web}},
+		{peers: three, problems: []adminapi.Problem{{ID: "deployment/shop/survival", Object: web}},
 			want: "Everything would survive the loss of any one machine."},
 		{peers: "a:leader", want: "This site is one machine: nothing would survive its loss.", risks: 1},
 		{peers: "a:leader b:replica", want: "The quorum would not survive the loss of a.", risks: 1},
-		{peers: "a:leader b:voter c:voter", local: []admin.Risk{{Peer: "removed", Object: data}},
+		{peers: "a:leader b:voter c:voter", local: []adminapi.Risk{{Peer: "removed", Object: data}},
 			want: "Everything would survive the loss of any one machine."},
-		{peers: "a:leader b:voter c:voter:away", local: []admin.Risk{{Peer: "c", Object: data}}, risks: 3,
+		{peers: "a:leader b:voter c:voter:away", local: []adminapi.Risk{{Peer: "c", Object: data}}, risks: 3,
 			want: "While c is away, the quorum would not survive the loss of a or b."},
 		{peers: "a:leader b:voter:away w:voter:witness", risks: 1,
 			want: "While b is away, only a runs pods: nothing would survive its loss."},
@@ -51,17 +51,17 @@ func TestSurvival(t *testing.T) {
 			want: "While e is away, all that runs would survive the loss of one more machine."},
 		{peers: "a:voter b:voter:away c:voter:away", risks: 1,
 			want: "There is no quorum: if a machine is lost now, nothing moves to another one."},
-		{peers: three, problems: []admin.Problem{{Object: data, LostWith: "b", Pending: true}}, risks: 1,
+		{peers: three, problems: []adminapi.Problem{{Object: data, LostWith: "b", Pending: true}}, risks: 1,
 			want: "1 volume would not survive the loss of b."},
-		{peers: "a:leader b:replica", problems: []admin.Problem{{Object: web, LostWith: "b"}},
-			local: []admin.Risk{{Peer: "b", Object: data}, {Peer: "a", Object: admin.ObjectOf(data.Kind, "shop/more")}}, risks: 4,
+		{peers: "a:leader b:replica", problems: []adminapi.Problem{{Object: web, LostWith: "b"}},
+			local: []adminapi.Risk{{Peer: "b", Object: data}, {Peer: "a", Object: adminapi.ObjectOf(data.Kind, "shop/more")}}, risks: 4,
 			want: "The quorum, at least 1 application and 2 volumes would not survive the loss of a or b."},
-		{peers: three, problems: []admin.Problem{{ID: "volumes/b/silent"}}, risks: 1,
+		{peers: three, problems: []adminapi.Problem{{ID: "volumes/b/silent"}}, risks: 1,
 			want: "It is not known whether everything would survive the loss of a machine."},
-		{peers: three, problems: []admin.Problem{{ID: "deployment/shop/web/survival"}}, risks: 1,
+		{peers: three, problems: []adminapi.Problem{{ID: "deployment/shop/web/survival"}}, risks: 1,
 			want: "It is not known whether everything would survive the loss of a machine."},
 	} {
-		s := admin.Status{Peers: peersOf(c.peers), Quorum: strings.Contains(c.peers, "leader"), Remarks: c.problems}
+		s := adminapi.Status{Peers: peersOf(c.peers), Quorum: strings.Contains(c.peers, "leader"), Remarks: c.problems}
 		got := Survival(s, c.local)
 		if got.Summary != c.want || len(got.Risks) != c.risks || got.Survives != (c.risks == 0) {
 			t.Errorf("%s: %+v\nwant %q with %d risks", c.peers, got, c.want, c.risks)
@@ -81,25 +81,25 @@ func TestTwoPeersPromoteNoCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	risks := VolumesOfTwo([]*corev1.PersistentVolume{pv}, corelisters.NewPersistentVolumeClaimLister(store))
-	got := Survival(admin.Status{Peers: peersOf("a:leader b:replica"), Quorum: true}, risks).Summary
+	got := Survival(adminapi.Status{Peers: peersOf("a:leader b:replica"), Quorum: true}, risks).Summary
 	if want := "The quorum and 1 volume would not survive the loss of a or b."; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
 func TestAddressNote(t *testing.T) {
-	two := []admin.PeerInfo{{Name: "h1", State: admin.Alive}, {Name: "h2", State: admin.Alive}}
-	at := func(standby ...string) []admin.SiteAddress {
-		return []admin.SiteAddress{{Address: "192.0.2.5", Holder: "h1", Standby: standby}}
+	two := []adminapi.PeerInfo{{Name: "h1", State: adminapi.Alive}, {Name: "h2", State: adminapi.Alive}}
+	at := func(standby ...string) []adminapi.SiteAddress {
+		return []adminapi.SiteAddress{{Address: "192.0.2.5", Holder: "h1", Standby: standby}}
 	}
 	for name, c := range map[string]struct {
-		status admin.Status
+		status adminapi.Status
 		want   string
 	}{
-		"one machine":     {admin.Status{Peers: two[:1]}, ""},
-		"no address":      {admin.Status{Peers: two}, "rookery settings set site-address="},
-		"only its holder": {admin.Status{Peers: two, Addresses: at()}, "192.0.2.5 would not survive the loss of h1"},
-		"a standby":       {admin.Status{Peers: two, Addresses: at("h2")}, ""},
+		"one machine":     {adminapi.Status{Peers: two[:1]}, ""},
+		"no address":      {adminapi.Status{Peers: two}, "rookery settings set site-address="},
+		"only its holder": {adminapi.Status{Peers: two, Addresses: at()}, "192.0.2.5 would not survive the loss of h1"},
+		"a standby":       {adminapi.Status{Peers: two, Addresses: at("h2")}, ""},
 	} {
 		if got := AddressNote(c.status); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)

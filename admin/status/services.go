@@ -119,7 +119,7 @@ func (c comparison) subject(kind string, obj metav1.Object) string {
 }
 
 // problem is [obstacle.problem] for a pod of the service.
-func (s service) problem(o obstacle, pod *corev1.Pod) admin.Problem {
+func (s service) problem(o obstacle, pod *corev1.Pod) adminapi.Problem {
 	const edit = ", and run `rookery compose up -d` in the project's directory"
 	p, logs := o.problem("", pod), s.command("logs")
 	p.What = cmp.Or(o.plain, o.why)
@@ -133,7 +133,7 @@ func (s service) problem(o obstacle, pod *corev1.Pod) admin.Problem {
 	case o.reason == health.CrashLoop:
 		p.Do = "read why it crashed: " + logs
 	case o.reason == health.Unhealthy:
-		p.See, p.Do = admin.SeeLogs, "read its log: "+logs+"; or correct its healthcheck"+edit
+		p.See, p.Do = adminapi.SeeLogs, "read its log: "+logs+"; or correct its healthcheck"+edit
 	case o.reason == "" || p.Do == eventsAdvice(pod):
 		p.Do = s.advice()
 	}
@@ -146,7 +146,7 @@ func (s service) advice() string {
 }
 
 // Refer gives the problems of Compose projects their Project, Service and Folder, by their objects.
-func (o Objects) Refer(problems []admin.Problem) {
+func (o Objects) Refer(problems []adminapi.Problem) {
 	services := o.composeServices()
 	for i := range problems {
 		p := &problems[i]

@@ -20,7 +20,7 @@ const (
 )
 
 // sources are the problems that the status of each Source tells.
-func (c comparison) sources() (all []admin.Problem) {
+func (c comparison) sources() (all []adminapi.Problem) {
 	for _, s := range c.Sources {
 		for _, p := range slices.Concat(failedSteps(s), c.rejection(s), slowUpdate(s), waitingRevision(s, c.Now),
 			leftAlone(s), c.retained(s)) {
@@ -31,12 +31,12 @@ func (c comparison) sources() (all []admin.Problem) {
 }
 
 // Unfollowed is the problem of a leader whose version has no Sources, in a cluster that has so many.
-func Unfollowed(leader string, sources int) []admin.Problem {
+func Unfollowed(leader string, sources int) []adminapi.Problem {
 	if sources == 0 {
 		return nil
 	}
-	return []admin.Problem{{
-		ID:   admin.PeerID(leader, "sources"),
+	return []adminapi.Problem{{
+		ID:   adminapi.PeerID(leader, "sources"),
 		What: "peer " + leader + " is the leader, and is too old for Sources: none is synced or updated",
 		Do:   "install the version of the other peers on " + leader + " (`rookery peers` lists them)",
 	}}
@@ -50,7 +50,7 @@ func syncCommand(verb string, s *delivery.Source) string {
 	return fmt.Sprintf("`rookery sync %s -n %s %s`", verb, s.Namespace, s.Name)
 }
 
-func failedSteps(s *delivery.Source) (all []admin.Problem) {
+func failedSteps(s *delivery.Source) (all []adminapi.Problem) {
 	wordings := map[delivery.Step]string{
 		delivery.StepFetch: "cannot be fetched", delivery.StepVerify: "refuses %s", delivery.StepRender: "cannot render %s",
 		delivery.StepCheck: "fails the dry run of %s", delivery.StepImages: "cannot get the images of %s",
@@ -61,44 +61,44 @@ func failedSteps(s *delivery.Source) (all []admin.Problem) {
 	for _, f := range s.Status.Failures {
 		what := cmp.Or(wordings[f.Step], "fails at the step "+string(f.Step))
 		what = strings.Replace(what, "%s", cmp.Or(f.Revision, "its revision"), 1)
-		p := admin.Problem{
+		p := adminapi.Problem{
 			ID: strings.ToLower(string(f.Step)), What: reasoned(what, f.Message),
 			Do:   stepAdvice(f.Step, s) + "; it is retried automatically, or at once with " + syncCommand("now", s),
-			Cure: sourceCure(admin.CureSync),
+			Cure: sourceCure(adminapi.CureSync),
 		}
 		switch f.Step {
 		case delivery.StepFetch, delivery.StepImages:
 			if s.Status.Current != nil { // else it has never worked, and somebody waits for it
-				p.Patience, p.Early = offlineTime, admin.Remark
+				p.Patience, p.Early = offlineTime, adminapi.Remark
 			}
 			offline := slices.ContainsFunc(s.Status.Failures, func(f delivery.Failure) bool { return f.Step == delivery.StepFetch })
 			if !offline { // the uplink works, so the image's name may be wrong
 				p.Patience = min(p.Patience, busyTime)
 			}
 		case delivery.StepUndo:
-			p.Severity = admin.Critical
+			p.Severity = adminapi.Critical
 		case delivery.StepApply:
 			if f.Final {
 				p.Do = "publish a revision that works, or try this one again with " + syncCommand("now --retry", s)
-				p.Cure = sourceCure(admin.CureSyncRetry)
+				p.Cure = sourceCure(adminapi.CureSyncRetry)
 			}
 		case delivery.StepRun:
-			p.Do = admin.ReadLog("the leader") + "; `rookery peers` names the leader"
+			p.Do = adminapi.ReadLog("the leader") + "; `rookery peers` names the leader"
 		}
 		all = append(all, p)
 	}
 	return all
 }
 
-func (c comparison) rejection(s *delivery.Source) []admin.Problem {
+func (c comparison) rejection(s *delivery.Source) []adminapi.Problem {
 	r := s.Status.Rejected
 	if r == nil || r.ByHand {
 		return nil
 	}
 	what, do := "has undone "+r.Name, "publish a revision that works, or try this one again with "+syncCommand("now --retry", s)
-	cure := sourceCure(admin.CureSyncRetry)
+	cure := sourceCure(adminapi.CureSyncRetry)
 	if u := s.Status.Update; u != nil && u.Digest == r.Digest {
-		cure = admin.Cure{}
+		cure = adminapi.Cure{}
 		if u.Phase == delivery.Failed {
 			return nil // slowUpdate says it
 		}
@@ -107,14 +107,14 @@ func (c comparison) rejection(s *delivery.Source) []admin.Problem {
 	if what = reasoned(what, r.Reason); r.Data != "" {
 		what += "; " + c.dataOf(r)
 	}
-	return []admin.Problem{{ID: "rejected", What: what, Do: do, Cure: cure, Crashed: itemObject(r.Crashed)}}
+	return []adminapi.Problem{{ID: "rejected", What: what, Do: do, Cure: cure, Crashed: itemObject(r.Crashed)}}
 }
 
-func itemObject(item delivery.Item) admin.Object {
-	return admin.Object{Kind: item.Kind, Namespace: item.Namespace, Name: item.Name}
+func itemObject(item delivery.Item) adminapi.Object {
+	return adminapi.Object{Kind: item.Kind, Namespace: item.Namespace, Name: item.Name}
 }
 
-func slowUpdate(s *delivery.Source) []admin.Problem {
+func slowUpdate(s *delivery.Source) []adminapi.Problem {
 	u := s.Status.Update
 	switch {
 	case u == nil:
@@ -124,14 +124,14 @@ func slowUpdate(s *delivery.Source) []admin.Problem {
 		if r := s.Status.Rejected; why == "" && r != nil && r.Digest == u.Digest {
 			why = r.Reason
 		}
-		p := admin.Problem{
+		p := adminapi.Problem{
 			ID: "failed", What: reasoned("has applied "+u.Name+", which has failed and is still in place", why),
 			Do: "publish a revision that works", Crashed: itemObject(u.Crashed),
 		}
 		if s.Status.Current != nil {
 			p.Do += ", or go back with " + syncCommand("undo", s)
 		}
-		return []admin.Problem{p}
+		return []adminapi.Problem{p}
 	}
 	// An update and its undo may each take the timeout. Beyond that, as for a canary that waits, a person should look.
 	patience := 2*cmp.Or(s.Spec.Timeout.Duration, delivery.DefaultTimeout) + busyTime
@@ -142,45 +142,45 @@ func slowUpdate(s *delivery.Source) []admin.Problem {
 		delivery.Preparing: "is preparing to apply %s", delivery.Applying: "is applying %s",
 		delivery.Watching: "has applied %s, and is checking its health",
 	}[u.Phase], "is going back to the revision before %s")
-	return []admin.Problem{{
-		ID: "update", Patience: patience, Early: admin.Hidden,
+	return []adminapi.Problem{{
+		ID: "update", Patience: patience, Early: adminapi.Hidden,
 		What: reasoned(fmt.Sprintf(doing, u.Name), u.Waiting), Crashed: itemObject(u.Crashed),
 		Do: "this takes longer than it should; " + syncCommand("show", s) + " shows what it waits for",
 	}}
 }
 
 // waitingRevision is one that waits for no reason that a failure, a hold or the window gives.
-func waitingRevision(s *delivery.Source, now time.Time) []admin.Problem {
+func waitingRevision(s *delivery.Source, now time.Time) []adminapi.Problem {
 	next := s.Status.Next
 	if next == nil || s.Spec.Hold != "" || s.Status.Update != nil || len(s.Status.Failures) > 0 {
 		return nil
 	}
 	if !next.Pulled {
-		return []admin.Problem{{
-			ID: "next", Patience: pullTime, Early: admin.Remark, What: "is pulling the images of " + next.Name,
+		return []adminapi.Problem{{
+			ID: "next", Patience: pullTime, Early: adminapi.Remark, What: "is pulling the images of " + next.Name,
 			Do: "wait; if it takes too long, check the connection to the registry",
 		}}
 	}
 	if w, err := window.Parse(s.Spec.Window); s.Spec.Window != "" && err == nil && !w.Open(now) && !next.Urgent {
-		return []admin.Problem{{
-			ID: "window", Severity: admin.Remark, What: fmt.Sprintf("has %s ready for its window, %s", next.Name, s.Spec.Window),
+		return []adminapi.Problem{{
+			ID: "window", Severity: adminapi.Remark, What: fmt.Sprintf("has %s ready for its window, %s", next.Name, s.Spec.Window),
 			Do: syncCommand("diff", s) + " shows what will change",
 		}}
 	}
-	return []admin.Problem{{ID: "next", Patience: longTime, Early: admin.Hidden, What: "has " + next.Name + " ready, and does not apply it"}}
+	return []adminapi.Problem{{ID: "next", Patience: longTime, Early: adminapi.Hidden, What: "has " + next.Name + " ready, and does not apply it"}}
 }
 
 // leftAlone is what is not as the origin says, and that no step will change.
-func leftAlone(s *delivery.Source) (all []admin.Problem) {
+func leftAlone(s *delivery.Source) (all []adminapi.Problem) {
 	if s.Spec.Hold != "" {
-		all = append(all, admin.Problem{
-			ID: "hold", Severity: admin.Remark, What: reasoned("is on hold", s.Spec.Hold),
-			Do: "end the hold with " + syncCommand("resume", s), Cure: sourceCure(admin.CureResume),
+		all = append(all, adminapi.Problem{
+			ID: "hold", Severity: adminapi.Remark, What: reasoned("is on hold", s.Spec.Hold),
+			Do: "end the hold with " + syncCommand("resume", s), Cure: sourceCure(adminapi.CureResume),
 		})
 	}
 	if s.Status.ObservedGeneration < s.Generation && len(s.Status.Failures) == 0 {
-		all = append(all, admin.Problem{
-			ID: "observed", Patience: longTime, Early: admin.Hidden, What: "was created or edited, and has not been synced since",
+		all = append(all, adminapi.Problem{
+			ID: "observed", Patience: longTime, Early: adminapi.Hidden, What: "was created or edited, and has not been synced since",
 			Do: "`rookery sync list` shows whether other Sources keep the leader busy",
 		})
 	}

@@ -25,10 +25,10 @@ func TestProblems(t *testing.T) {
 		{"healthy", func(*Facts) {}, nil},
 		{"no quorum", func(f *Facts) { f.Status.Quorum = false }, []string{"there is no quorum"}},
 		{"stopped pods", func(f *Facts) { f.Fenced = true }, []string{"pods that must not run twice are paused or stopped on a"}},
-		{"a peer is dead", func(f *Facts) { f.Status.Peers[1].State = admin.Dead; delete(f.Others, "b") }, []string{"peer b (192.0.2.2) does not answer"}},
-		{"a peer answers badly", func(f *Facts) { f.Status.Peers[1].State = admin.Suspect }, []string{"peer b answers only intermittently"}},
+		{"a peer is dead", func(f *Facts) { f.Status.Peers[1].State = adminapi.Dead; delete(f.Others, "b") }, []string{"peer b (192.0.2.2) does not answer"}},
+		{"a peer answers badly", func(f *Facts) { f.Status.Peers[1].State = adminapi.Suspect }, []string{"peer b answers only intermittently"}},
 		{"a full disk", func(f *Facts) { f.Status.Peers[1].DiskFull = true }, []string{"the disk of peer b, which has its data directory, is nearly full: it hands over leadership"}},
-		{"a full disk under the leader", func(f *Facts) { f.Status.Peers[1].DiskFull, f.Status.Peers[1].Role = true, admin.Leader }, []string{"the disk of peer b, which has its data directory, is nearly full: no other peer can take over"}},
+		{"a full disk under the leader", func(f *Facts) { f.Status.Peers[1].DiskFull, f.Status.Peers[1].Role = true, adminapi.Leader }, []string{"the disk of peer b, which has its data directory, is nearly full: no other peer can take over"}},
 		{"an older program again", func(f *Facts) { f.Status.Peers[1].Outdated, f.Status.Peers[1].Version = true, "0.1.0" }, []string{"peer b was downgraded to rookery 0.1.0"}},
 		{"no Node", func(f *Facts) { f.Nodes = f.Nodes[:2] }, []string{"peer c has no Node"}},
 		{"a witness needs none", func(f *Facts) { f.Nodes, f.Status.Peers[2].Witness = f.Nodes[:2], true }, nil},
@@ -40,7 +40,7 @@ func TestProblems(t *testing.T) {
 		{"slow podman", func(f *Facts) { f.Engine.Ping = slow }, []string{"Podman on a has not answered within 3 s"}},
 		{"slow podman that fails", func(f *Facts) { f.Engine = Engine{Ping: slow, Failed: true} }, []string{"Podman on a does not answer"}},
 		{"a hanging container", func(f *Facts) { f.Engine = Engine{Ping: slow, Hanging: []string{"web", "db"}} }, []string{"Podman times out for web, db"}},
-		{"found elsewhere", func(f *Facts) { f.Found = []admin.Problem{{What: "disk: full"}} }, []string{"disk: full"}},
+		{"found elsewhere", func(f *Facts) { f.Found = []adminapi.Problem{{What: "disk: full"}} }, []string{"disk: full"}},
 		{"a pod waits", func(f *Facts) { f.Status.Pods.Waiting = []string{"shop/web: web: ImagePullBackOff"} }, []string{"pod shop/web: web: ImagePullBackOff"}},
 
 		{"no route", func(f *Facts) { f.Unrouted = "no device" }, []string{"pods of a may not reach pods on other peers: no device"}},
@@ -62,8 +62,8 @@ func TestProblems(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			f := Facts{
-				Status: admin.Status{Peer: "a", Quorum: true, Network: "wireguard", Peers: []admin.PeerInfo{
-					{Name: "a", Address: "192.0.2.1", State: admin.Alive, Self: true}, {Name: "b", Address: "192.0.2.2", State: admin.Alive}, {Name: "c", Address: "192.0.2.3", State: admin.Alive},
+				Status: adminapi.Status{Peer: "a", Quorum: true, Network: "wireguard", Peers: []adminapi.PeerInfo{
+					{Name: "a", Address: "192.0.2.1", State: adminapi.Alive, Self: true}, {Name: "b", Address: "192.0.2.2", State: adminapi.Alive}, {Name: "c", Address: "192.0.2.3", State: adminapi.Alive},
 				}},
 				Nodes:  []*corev1.Node{readyNode("a"), readyNode("b"), readyNode("c")},
 				Others: map[string]Other{"b": {}, "c": {}}, Ports: Ports{6443, 7946, 51820},

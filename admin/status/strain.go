@@ -33,12 +33,12 @@ type Refusals struct {
 	User, From                string
 }
 
-func (f Facts) damage() (all []admin.Problem) {
+func (f Facts) damage() (all []adminapi.Problem) {
 	if f.Strain.Running > damageShown {
 		return nil
 	}
 	say := func(path, what string) {
-		all = append(all, f.own("damage/"+filepath.Base(path), admin.Warning, fmt.Sprintf("on %s, %s %s", f.Status.Peer, path, what),
+		all = append(all, f.own("damage/"+filepath.Base(path), adminapi.Warning, fmt.Sprintf("on %s, %s %s", f.Status.Peer, path, what),
 			"check `dmesg` for disk errors, and replace the disk if this recurs. This warning ends after a day, "+
 				"or when rookery restarts"))
 	}
@@ -55,10 +55,10 @@ func (f Facts) damage() (all []admin.Problem) {
 	return all
 }
 
-func (f Facts) load() (all []admin.Problem) {
+func (f Facts) load() (all []adminapi.Problem) {
 	if r := f.Strain.Refusals; !r.Last.IsZero() && f.Now.Sub(r.Last) < refusalsShown {
-		all = append(all, admin.Problem{
-			ID: admin.PeerID(f.Status.Peer, "load"), Patience: busyTime,
+		all = append(all, adminapi.Problem{
+			ID: adminapi.PeerID(f.Status.Peer, "load"), Patience: busyTime,
 			What: fmt.Sprintf("peer %s is overloaded: it has delayed %d requests, and refused %d requests and %d events, the last from %q at %s",
 				f.Status.Peer, r.Delayed, r.Requests, r.Events, r.User, r.From),
 			Do: "stop or slow down that client; other clients are still served",
@@ -67,11 +67,11 @@ func (f Facts) load() (all []admin.Problem) {
 	return all
 }
 
-func (f Facts) lagging() (all []admin.Problem) {
+func (f Facts) lagging() (all []adminapi.Problem) {
 	for _, peer := range f.Status.Peers {
 		if behind := f.Others[peer.Name].Behind; behind > farBehind {
-			all = append(all, admin.Problem{
-				ID: admin.PeerID(peer.Name, "lag"), Patience: busyTime,
+			all = append(all, adminapi.Problem{
+				ID: adminapi.PeerID(peer.Name, "lag"), Patience: busyTime,
 				What: fmt.Sprintf("peer %s is %d log entries behind %s", peer.Name, behind, f.Status.Peer),
 				Do:   "if this lasts, check it for a slow disk or network link",
 			})

@@ -29,7 +29,7 @@ func TestStrain(t *testing.T) {
 		{behind: 5000, want: "peer b is 5000 log entries behind"},
 	} {
 		f := Facts{Now: now, Strain: tt.strain, Others: map[string]Other{"b": {Behind: tt.behind}},
-			Status: admin.Status{Quorum: true, Peers: []admin.PeerInfo{{Name: "b"}}}}
+			Status: adminapi.Status{Quorum: true, Peers: []adminapi.PeerInfo{{Name: "b"}}}}
 		got := slices.Concat(f.damage(), f.load(), f.lagging())
 		if len(got) != min(1, len(tt.want)) || len(got) > 0 && !strings.Contains(got[0].What, tt.want) {
 			t.Errorf("it says %v, want %q", got, tt.want)

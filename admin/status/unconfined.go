@@ -17,19 +17,19 @@ import (
 
 // unconfined names the people who are not administrators, and can become root from a namespace. That is a warning, unless
 // an administrator has chosen a Pod Security level for the namespace.
-func (c comparison) unconfined() (all []admin.Problem) {
+func (c comparison) unconfined() (all []adminapi.Problem) {
 	for _, ns := range c.Namespaces {
 		people, reasons := c.rootsIn(ns)
 		if len(people) == 0 {
 			continue
 		}
-		p := admin.Problem{
-			ID: "unconfined", Severity: admin.Remark,
+		p := adminapi.Problem{
+			ID: "unconfined", Severity: adminapi.Remark,
 			What: fmt.Sprintf("lets %s become root on every machine: %s", joined(people, "and"), strings.Join(reasons, "; ")),
 			Do:   fmt.Sprintf("if that is not meant, remove the cause, or their roles: `rookery -n %s get rolebindings,clusterrolebindings -o wide`", ns.Name),
 		}
 		if ns.Labels[podoptions.EnforceLabel] == "" {
-			p.Severity = admin.Warning
+			p.Severity = adminapi.Warning
 			p.Do += fmt.Sprintf("; or accept it: `rookery label namespace %s %s=privileged`", ns.Name, podoptions.EnforceLabel)
 		}
 		all = append(all, c.about("Namespace", ns, p))

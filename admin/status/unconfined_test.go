@@ -40,7 +40,7 @@ rbac:
 			t.Errorf("%+v: named although no pod needs the machine", c)
 		}
 		if (len(found) == 0) != (c.says == "") || len(found) > 0 &&
-			(!strings.Contains(found[0].What+found[0].Do, c.says) || (found[0].Severity == admin.Warning) != c.warns) {
+			(!strings.Contains(found[0].What+found[0].Do, c.says) || (found[0].Severity == adminapi.Warning) != c.warns) {
 			t.Errorf("%+v: %+v", c, found)
 		}
 	}

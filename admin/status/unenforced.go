@@ -15,7 +15,7 @@ import (
 
 // Unenforced are the problems of a peer whose kernel lacks controllers; found is what [check.Controllers] says of u.
 // Each is a warning while a pod on that peer has such a limit, and a remark otherwise. pods may be those of all peers.
-func Unenforced(peer string, u runtime.Unenforced, found []check.Finding, pods []*corev1.Pod) (all []admin.Problem) {
+func Unenforced(peer string, u runtime.Unenforced, found []check.Finding, pods []*corev1.Pod) (all []adminapi.Problem) {
 	what := map[corev1.ResourceName]string{corev1.ResourceMemory: check.MemoryLimits, corev1.ResourceCPU: check.CPULimits}
 	limited := map[string][]string{}
 	for _, pod := range pods {
@@ -30,12 +30,12 @@ func Unenforced(peer string, u runtime.Unenforced, found []check.Finding, pods [
 		if f.Level == check.OK {
 			continue
 		}
-		p := admin.Problem{
-			ID: admin.PeerID(peer, strings.ToLower(strings.ReplaceAll(f.What, " ", "-"))), Severity: admin.Remark,
+		p := adminapi.Problem{
+			ID: adminapi.PeerID(peer, strings.ToLower(strings.ReplaceAll(f.What, " ", "-"))), Severity: adminapi.Remark,
 			What: fmt.Sprintf("on %s, %s are %s", peer, f.What, f.Found), Do: f.Cure,
 		}
 		if names := limited[f.What]; len(names) > 0 {
-			p.Severity, p.What = admin.Warning, p.What+". Pods with such a limit: "+slices.Min(names)
+			p.Severity, p.What = adminapi.Warning, p.What+". Pods with such a limit: "+slices.Min(names)
 			if len(names) > 1 {
 				p.What += fmt.Sprintf(" and %d more", len(names)-1)
 			}

@@ -10,10 +10,10 @@ import (
 
 // strategies are the Deployments whose annotations about updates cannot be read. The API refuses such ones, but an earlier
 // version may have stored them.
-func (c comparison) strategies() (all []admin.Problem) {
+func (c comparison) strategies() (all []adminapi.Problem) {
 	for _, d := range c.Deployments {
 		if _, err := rollout.ParseWay(d.Annotations); err != nil && d.DeletionTimestamp == nil {
-			all = append(all, c.about("Deployment", d, admin.Problem{
+			all = append(all, c.about("Deployment", d, adminapi.Problem{
 				ID: "update", What: reasoned("is updated by its spec.strategy only", err.Error()),
 				Do: "correct the annotation: " + command("edit deployment", d),
 			}))

@@ -13,7 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
@@ -32,13 +32,13 @@ func (s *server) order(verb podoptions.Verb) containerHandler {
 		if err != nil {
 			return err
 		}
-		var answer orderwire.Answer
+		var answer dockerwire.OrderAnswer
 		switch {
 		case c.pod.Name != "":
-			err = s.cluster.call(r.Context(), http.MethodPost, orderwire.Path(c.pod.Namespace, c.pod.Name, verb), asked, &answer)
+			err = s.cluster.call(r.Context(), http.MethodPost, dockerwire.OrderPath(c.pod.Namespace, c.pod.Name, verb), asked, &answer)
 		case verb == podoptions.VerbStart, verb == podoptions.VerbRestart:
 			of := metav1.GetControllerOfNoCopy(c.pod)
-			err = s.cluster.call(r.Context(), http.MethodPost, orderwire.WorkloadPath(c.pod.Namespace, of.Kind, of.Name, verb), asked, &answer)
+			err = s.cluster.call(r.Context(), http.MethodPost, dockerwire.WorkloadOrderPath(c.pod.Namespace, of.Kind, of.Name, verb), asked, &answer)
 		case verb == podoptions.VerbStop:
 			answer.Unchanged = true
 		default:
@@ -61,8 +61,8 @@ func (s *server) order(verb podoptions.Verb) containerHandler {
 	}
 }
 
-func orderOf(r *http.Request, verb podoptions.Verb, c *instance) (orderwire.Request, error) {
-	asked := orderwire.Request{Container: c.spec.Name, UID: c.pod.UID, Signal: r.FormValue("signal")}
+func orderOf(r *http.Request, verb podoptions.Verb, c *instance) (dockerwire.OrderRequest, error) {
+	asked := dockerwire.OrderRequest{Container: c.spec.Name, UID: c.pod.UID, Signal: r.FormValue("signal")}
 	if asked.Signal != "" && verb != podoptions.VerbKill {
 		return asked, fail(http.StatusBadRequest, "%s takes no signal here: set stop_signal in the Compose file, or use `docker kill -s`", verb)
 	}

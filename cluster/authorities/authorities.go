@@ -18,7 +18,6 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/rotation"
 	"github.com/rundigitalplatform/rookery/raftstore"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
 )
 
 // Records are the peers of the cluster. [cluster.Registry] has them.
@@ -89,7 +88,9 @@ func (k *Keeper) OnChange(f func()) {
 func (k *Keeper) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	changed := k.cfg.Identity.AuthoritiesChanged()
-	g.Go(func() error { return wake.On(ctx, k.cfg.Store, []string{rotation.RecordKey}, k.rotator.Follow) })
+	g.Go(func() error {
+		return raftstore.OnChange(ctx, k.cfg.Store, []string{rotation.RecordKey}, k.rotator.Follow)
+	})
 	g.Go(func() error {
 		for {
 			select {
@@ -115,7 +116,7 @@ func (k *Keeper) notify() {
 
 // Lead takes a rotation of the CA from step to step, for a term.
 func (k *Keeper) Lead(ctx context.Context) error {
-	return wake.On(ctx, k.cfg.Store, []string{rotation.RecordKey, cluster.PeersPrefix}, k.rotator.Lead)
+	return raftstore.OnChange(ctx, k.cfg.Store, []string{rotation.RecordKey, cluster.PeersPrefix}, k.rotator.Lead)
 }
 
 // Restarting wraps leader work that tells programs whom to trust: whenever the CAs change it is ended, and begun anew

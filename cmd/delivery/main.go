@@ -16,7 +16,6 @@ import (
 	"github.com/rundigitalplatform/rookery/apps/delivery/perform"
 	"github.com/rundigitalplatform/rookery/apps/delivery/run"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd"
-	"github.com/rundigitalplatform/rookery/cmd/delivery/helmcmd"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/jail"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/synccmd"
 	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
@@ -54,10 +53,10 @@ func dispatch(args []string) (exitCode int) {
 		return jail.Main(work)
 	case "sync":
 		return execute(synccmd.Command(os.Getenv(handover.Peer), os.Getenv(handover.NoCluster)), args)
-	case request.Role:
+	case bundlerequest.Role:
 		return execute(bundlecmd.Command(), args)
 	case "helm":
-		return helmcmd.Main(append(completion, rest...))
+		return runHelm(append(completion, rest...))
 	}
 	fmt.Fprintf(os.Stderr, "this program is a part of rookery, and has no role %q: run `rookery sync --help`\n", role)
 	return 2

@@ -8,13 +8,13 @@ import (
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli/clitest"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
+	"github.com/rundigitalplatform/rookery/cmd/internal/kubectlargs"
 )
 
 func TestCommandsOfMessagesExist(t *testing.T) {
 	root := newKubectl(nil, genericiooptions.NewTestIOStreamsDiscard())
 	for _, c := range slices.Clone(root.Commands()) {
-		if !slices.Contains(kubectl.Verbs(), c.Name()) { // rookery has its own
+		if !slices.Contains(kubectlargs.Verbs(), c.Name()) { // rookery has its own
 			root.RemoveCommand(c)
 		}
 	}

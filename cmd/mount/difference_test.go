@@ -22,7 +22,7 @@ func TestDifference(t *testing.T) {
 		cmd := exec.Command("sh", "-ec", "mkdir -p a/d; echo x >a/d/f; ln -s d a/link; cp -r a b; cd b; "+change)
 		cmd.Dir = t.TempDir()
 		must(t, cmd.Run())
-		if got, err := mirror.Difference(open(t, cmd.Dir+"/a"), open(t, cmd.Dir+"/b")); got != want || err != nil {
+		if got, err := dirsync.Difference(open(t, cmd.Dir+"/a"), open(t, cmd.Dir+"/b")); got != want || err != nil {
 			t.Errorf("%s: %q, %v", change, got, err)
 		}
 	}

@@ -57,30 +57,30 @@ func main() {
 	case len(args) == 2 && args[0] == "mirror":
 		var since int64
 		if since, err = strconv.ParseInt(args[1], 10, 64); err == nil {
-			err = mirror.Run(os.NewFile(3, "source"), os.NewFile(4, "target"), since)
+			err = dirsync.Run(os.NewFile(3, "source"), os.NewFile(4, "target"), since)
 		}
 	case len(args) == 1 && args[0] == "measure":
 		var room mountwire.Room
-		if room, err = mirror.Measure(os.NewFile(3, "source"), os.NewFile(4, "target")); err == nil {
+		if room, err = dirsync.Measure(os.NewFile(3, "source"), os.NewFile(4, "target")); err == nil {
 			err = json.NewEncoder(os.Stdout).Encode(room)
 		}
 	case len(args) == 1 && args[0] == "outline":
-		err = mirror.Outline(os.NewFile(3, "source"), os.NewFile(4, "target"))
+		err = dirsync.Outline(os.NewFile(3, "source"), os.NewFile(4, "target"))
 	case len(args) == 2 && args[0] == "move":
 		err = move(args[1])
 	case len(args) == 1 && args[0] == "difference":
 		var path string
-		if path, err = mirror.Difference(os.NewFile(3, "directory"), os.NewFile(4, "volume")); path != "" {
+		if path, err = dirsync.Difference(os.NewFile(3, "directory"), os.NewFile(4, "volume")); path != "" {
 			_, err = fmt.Printf("%q\n", path)
 		}
 	case len(args) == 2 && args[0] == "trim":
 		var line string
-		if line, err = mirror.Trim(os.NewFile(3, "directory"), os.NewFile(4, "volume"), args[1]); err == nil {
+		if line, err = dirsync.Trim(os.NewFile(3, "directory"), os.NewFile(4, "volume"), args[1]); err == nil {
 			_, err = fmt.Println(line)
 		}
 	case len(args) == 1 && args[0] == "fingerprint":
 		var line string
-		if line, err = mirror.Fingerprint(os.NewFile(3, "directory")); err == nil {
+		if line, err = dirsync.Fingerprint(os.NewFile(3, "directory")); err == nil {
 			_, err = fmt.Println(line)
 		}
 	}
@@ -95,7 +95,7 @@ func move(bytes string) error {
 	if err != nil {
 		return err
 	}
-	left, err := mirror.Move(os.NewFile(3, "source"), os.NewFile(4, "target"), limit)
+	left, err := dirsync.Move(os.NewFile(3, "source"), os.NewFile(4, "target"), limit)
 	if err == nil {
 		_, err = fmt.Println(left)
 	}

@@ -145,11 +145,11 @@ func TestMirrorStaysInItsTree(t *testing.T) {
 	}
 	must(t, cmp.Or(os.Symlink("../out", "to/d"), os.Link("out/f", "to/f")))
 	before := render(t, "out")
-	if err := mirror.Run(open(t, "from"), open(t, "to"), 0); !strings.HasPrefix(fmt.Sprint(err), "old/nas: it is a mount") {
+	if err := dirsync.Run(open(t, "from"), open(t, "to"), 0); !strings.HasPrefix(fmt.Sprint(err), "old/nas: it is a mount") {
 		t.Errorf("a mount point gives %v", err)
 	}
 	must(t, cmp.Or(os.Remove("to/old/nas/f"), unix.Unmount("to/old/nas", unix.MNT_DETACH)))
-	must(t, mirror.Run(open(t, "from"), open(t, "to"), 0))
+	must(t, dirsync.Run(open(t, "from"), open(t, "to"), 0))
 	if after := render(t, "out"); after != before {
 		t.Errorf("what is outside has become\n%s", after)
 	}
@@ -163,7 +163,7 @@ func TestMirrorReadsOnlyWhatHasChangedSince(t *testing.T) {
 		must(t, cmp.Or(os.WriteFile(path, []byte(data), 0o644), os.Chtimes(path, time.Time{}, time.Unix(1, 0))))
 	}
 	for i, since := range []int64{math.MaxInt64, 0} {
-		must(t, mirror.Run(open(t, from), open(t, to), since))
+		must(t, dirsync.Run(open(t, from), open(t, to), since))
 		if got, err := os.ReadFile(to + "/f"); string(got) != []string{"old", "new"}[i] {
 			t.Errorf("since %d the copy has %q: %v", since, got, err)
 		}
@@ -183,7 +183,7 @@ func TestMirrorBringsNoPrivilegesToTheDisk(t *testing.T) {
 	}
 	must(t, cmp.Or(unix.Mknod("from/null", unix.S_IFCHR|0o666, int(unix.Mkdev(1, 3))), unix.Mknod("from/whiteout", unix.S_IFCHR|0o600, 0)))
 	for range 2 {
-		must(t, mirror.Run(open(t, "from"), open(t, "to"), 0))
+		must(t, dirsync.Run(open(t, "from"), open(t, "to"), 0))
 		for name, want := range map[string]uint32{"new": 0o755, "changed": 0o755, "own": setID, "null": 0, "whiteout": 0o600} {
 			var stat unix.Stat_t
 			unix.Lstat("to/"+name, &stat)

@@ -32,7 +32,7 @@ func TestMeasure(t *testing.T) {
 	} {
 		dir := inMemory(t, t.TempDir())
 		shell(t, dir, "mkdir hidden; head -c 2M /dev/urandom >hidden/a; cp -a hidden volume; cd volume; "+change)
-		room, err := mirror.Measure(open(t, dir+"/volume"), open(t, dir+"/hidden"))
+		room, err := dirsync.Measure(open(t, dir+"/volume"), open(t, dir+"/hidden"))
 		if err != nil || room.Needed != want<<20 || room.Held>>20 != 2 || room.Free == 0 {
 			t.Errorf("%s: %+v, %v", change, room, err)
 		}
@@ -47,12 +47,12 @@ func TestMoveOfRandomTrees(t *testing.T) {
 		scramble(r, dir+"/volume")
 		scramble(r, dir+"/hidden")
 		hidden := open(t, dir+"/hidden")
-		must(t, mirror.Run(open(t, dir+"/volume"), open(t, dir+"/want"), 0))
-		must(t, mirror.Outline(open(t, dir+"/volume"), hidden))
+		must(t, dirsync.Run(open(t, dir+"/volume"), open(t, dir+"/want"), 0))
+		must(t, dirsync.Outline(open(t, dir+"/volume"), hidden))
 		for left := mountwire.More; left != mountwire.Done; {
 			shell(t, dir, "cp -a volume before")
 			var err error
-			left, err = mirror.Move(open(t, dir+"/volume"), hidden, 1+r.Int64N(300_000))
+			left, err = dirsync.Move(open(t, dir+"/volume"), hidden, 1+r.Int64N(300_000))
 			if must(t, err); r.IntN(3) == 0 {
 				shell(t, dir, "rm -r volume; mv before volume")
 				left = mountwire.More
@@ -60,7 +60,7 @@ func TestMoveOfRandomTrees(t *testing.T) {
 			shell(t, dir, "rm -rf before")
 		}
 		const links = `find . ! -type d -printf '%p %n\n' | sort`
-		at, err := mirror.Difference(hidden, open(t, dir+"/want"))
+		at, err := dirsync.Difference(hidden, open(t, dir+"/want"))
 		if at != "" || err != nil || fingerprint(t, dir+"/hidden") != fingerprint(t, dir+"/want") ||
 			shell(t, dir+"/hidden", links) != shell(t, dir+"/want", links) || shell(t, dir, "ls -A volume") != "" {
 			t.Errorf("seed %d: the trees differ, at %q: %v", seed, at, err)
@@ -72,9 +72,9 @@ func TestMoveDeletesOnlyWhatItHasCopied(t *testing.T) {
 	for _, damage := range []string{"rm hidden/d/f", "rm -r hidden/d", "rm hidden/d/f; ln -s ../../other hidden/d/f"} {
 		dir := inMemory(t, t.TempDir())
 		shell(t, dir, "mkdir -p volume/d hidden; echo data >volume/d/f; touch other")
-		must(t, mirror.Outline(open(t, dir+"/volume"), open(t, dir+"/hidden")))
+		must(t, dirsync.Outline(open(t, dir+"/volume"), open(t, dir+"/hidden")))
 		shell(t, dir, damage)
-		_, err := mirror.Move(open(t, dir+"/volume"), open(t, dir+"/hidden"), 1<<20)
+		_, err := dirsync.Move(open(t, dir+"/volume"), open(t, dir+"/hidden"), 1<<20)
 		if left := shell(t, dir, "cat volume/d/f other"); err == nil || left != "data" {
 			t.Errorf("%s: %q is left, %v", damage, left, err)
 		}
@@ -86,16 +86,16 @@ func TestLongPathsAreMirroredTrimmedAndMoved(t *testing.T) {
 	shell(t, dir, "mkdir volume hidden")
 	volume, hidden, deep := open(t, dir+"/volume"), open(t, dir+"/hidden"), deepdir.Make(t, dir+"/volume")
 	shell(t, deep, "echo data >file; ln file link; touch deleted")
-	must(t, mirror.Run(volume, hidden, 0))
+	must(t, dirsync.Run(volume, hidden, 0))
 	shell(t, deep, "rm deleted")
-	_, err := mirror.Trim(hidden, volume, fingerprint(t, hidden.Name()))
+	_, err := dirsync.Trim(hidden, volume, fingerprint(t, hidden.Name()))
 	must(t, err)
 	copied := deepdir.Make(t, hidden.Name())
 	if got := shell(t, copied, "ls"); got != "file link" {
 		t.Errorf("the trim has left %q", got)
 	}
-	must(t, mirror.Outline(volume, hidden))
-	left, err := mirror.Move(volume, hidden, 1<<20)
+	must(t, dirsync.Outline(volume, hidden))
+	left, err := dirsync.Move(volume, hidden, 1<<20)
 	must(t, err)
 	got := shell(t, copied, "cat file; stat -c %h link") + shell(t, dir, "ls -A volume")
 	if left != mountwire.Done || got != "data 2" {

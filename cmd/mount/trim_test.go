@@ -25,7 +25,7 @@ func TestTrim(t *testing.T) {
 		sh("mkdir -p hidden/d; cd hidden; echo x >d/f; ln d/f d/link; truncate -s 2M db; cp -a . ../volume")
 		before := fingerprint(t, dir+"/hidden")
 		sh(change)
-		after, err := mirror.Trim(open(t, dir+"/hidden"), open(t, dir+"/volume"), before)
+		after, err := dirsync.Trim(open(t, dir+"/hidden"), open(t, dir+"/volume"), before)
 		if got := sh(`find hidden -type f -printf '%P\n' | LC_ALL=C sort`); got != want || err != nil {
 			t.Errorf("%s: %s is left, %v", change, got, err)
 		}

@@ -41,7 +41,7 @@ func alertsCommand() *cobra.Command {
 		Use: "alerts", Short: "Who is told of problems, and whether that works",
 		Example: "  rookery alerts\n  rookery alerts test",
 	}
-	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "ask for the alerts", (*admin.Client).Alerts, printAlerts)
+	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "ask for the alerts", (*adminapi.Client).Alerts, printAlerts)
 	cli.AddList(c)
 	c.AddCommand(alertsTestCommand())
 	return c
@@ -53,7 +53,7 @@ func alertsTestCommand() *cobra.Command {
 		Example: "  rookery alerts test",
 	}
 	output := cli.OutputFlag(c)
-	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
+	c.RunE = withClient(func(c *cobra.Command, client *adminapi.Client, _ []string) error {
 		results, err := client.TestAlerts(c.Context())
 		if err != nil {
 			return fmt.Errorf("test the alerts: %w", err)

@@ -35,15 +35,15 @@ func runDataVerb(t *testing.T, c *cobra.Command, args string) (string, error) {
 func serveVolumes(t *testing.T) *http.ServeMux {
 	mux := http.NewServeMux()
 	answer := func(path string, write func(w http.ResponseWriter, r *http.Request) error) {
-		mux.HandleFunc(admin.Prefix+path, func(w http.ResponseWriter, r *http.Request) {
+		mux.HandleFunc(adminapi.Prefix+path, func(w http.ResponseWriter, r *http.Request) {
 			if err := write(w, r); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	for path, value := range map[string]any{
-		"volumes": []admin.Volume{{Name: "pv-a", Claim: "shop/a", Bytes: 1 << 30}, {Name: "pv-b", Claim: "mail/b"}},
-		"kept":    admin.KeptData{Items: []admin.Kept{{ID: "kept-a", Claim: "shop/a"}, {ID: "kept-b", Claim: "mail/b"}}},
+		"volumes": []adminapi.Volume{{Name: "pv-a", Claim: "shop/a", Bytes: 1 << 30}, {Name: "pv-b", Claim: "mail/b"}},
+		"kept":    adminapi.KeptData{Items: []adminapi.Kept{{ID: "kept-a", Claim: "shop/a"}, {ID: "kept-b", Claim: "mail/b"}}},
 	} {
 		answer(path, func(w http.ResponseWriter, _ *http.Request) error { return json.NewEncoder(w).Encode(value) })
 	}
@@ -90,8 +90,8 @@ func TestVolumesAreListedByNamespace(t *testing.T) {
 }
 
 func TestSaveWithoutFlags(t *testing.T) {
-	var keys *admin.BackupKeys
-	serveVolumes(t).HandleFunc(admin.Prefix+"backup-schedule/key", func(w http.ResponseWriter, _ *http.Request) {
+	var keys *adminapi.BackupKeys
+	serveVolumes(t).HandleFunc(adminapi.Prefix+"backup-schedule/key", func(w http.ResponseWriter, _ *http.Request) {
 		if keys == nil {
 			http.Error(w, "no schedule", http.StatusConflict)
 		} else if err := json.NewEncoder(w).Encode(keys); err != nil {
@@ -99,13 +99,13 @@ func TestSaveWithoutFlags(t *testing.T) {
 		}
 	})
 	for _, tt := range []struct {
-		keys  *admin.BackupKeys
+		keys  *adminapi.BackupKeys
 		files int
 		want  string
 	}{
 		{nil, 0, "give --key-file"},
-		{&admin.BackupKeys{Key: []byte("correct horse"), Unshown: true}, 0, "--show-key"},
-		{&admin.BackupKeys{Key: []byte("correct horse")}, 1, "Verified: claim mail/b"},
+		{&adminapi.BackupKeys{Key: []byte("correct horse"), Unshown: true}, 0, "--show-key"},
+		{&adminapi.BackupKeys{Key: []byte("correct horse")}, 1, "Verified: claim mail/b"},
 	} {
 		keys = tt.keys
 		dir := t.TempDir()
@@ -208,7 +208,7 @@ func TestMistakesWithArchives(t *testing.T) {
 }
 
 func TestDescribeNewerKept(t *testing.T) {
-	kept := admin.KeptData{Items: []admin.Kept{
+	kept := adminapi.KeptData{Items: []adminapi.Kept{
 		{ID: "new", Claim: "shop/data", Reason: "deleted", Since: time.Now().Add(-time.Hour), Left: 23 * time.Hour},
 	}}
 	want := `POSSIBLY NEWER DATA of claim shop/data is kept, for 23h more (deleted 1h ago). To get that instead of the backup's files:

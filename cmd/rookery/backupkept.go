@@ -24,7 +24,7 @@ func tellNewerKept(ctx context.Context, client volumeClient, made time.Time, r r
 	fmt.Fprint(out, describeNewerKept(restore.NewerKept(kept, made, r, plan), r))
 }
 
-func describeNewerKept(kept admin.KeptData, r restore.Request) (text string) {
+func describeNewerKept(kept adminapi.KeptData, r restore.Request) (text string) {
 	for _, k := range kept.Items {
 		until := "until it is discarded"
 		if k.Left >= 0 {

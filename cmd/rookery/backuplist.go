@@ -65,7 +65,7 @@ func listBackups(ctx context.Context, args []string) (store string, all []listed
 	}
 	client, err := dial()
 	if err == nil {
-		err = peerhttp.At(client.Base, client.HTTP).Call(ctx, http.MethodGet, admin.Prefix+"backups", nil, &site)
+		err = peerhttp.At(client.Base, client.HTTP).Call(ctx, http.MethodGet, adminapi.Prefix+"backups", nil, &site)
 	}
 	switch slices.Reverse(site.Items); {
 	case site.Error != "":

@@ -26,7 +26,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/backup/restore"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
-	"github.com/rundigitalplatform/rookery/api/workloads/podtemplate"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/network/ingress"
 )
@@ -92,7 +92,7 @@ func (o *restoreOptions) readRequested(c *cobra.Command, file restore.File, r *r
 	var failed error
 	read, services := map[string]*restore.Contents{}, map[string][]string{}
 	each := func(obj runtime.Object) {
-		if template := podtemplate.Of(obj); template != nil && template.Labels[compose.ProjectLabel] != "" {
+		if template := workloads.TemplateOf(obj); template != nil && template.Labels[compose.ProjectLabel] != "" {
 			addServices(services, obj.(metav1.Object).GetNamespace(), template.Spec)
 		}
 	}

@@ -153,7 +153,7 @@ const abandonUsage = "become the site although its old machines still answer"
 const promotionTime = 5 * time.Minute
 
 // awaitPromotion returns the first status of the daemon that has restarted as the site.
-func awaitPromotion(ctx context.Context, client *admin.Client) (admin.Status, error) {
+func awaitPromotion(ctx context.Context, client *adminapi.Client) (adminapi.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, promotionTime)
 	defer cancel()
 	for {

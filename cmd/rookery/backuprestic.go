@@ -93,8 +93,8 @@ func (o *resticOptions) access(in backup.Repository) (restic.Access, error) {
 }
 
 // restore is the request that fills a volume with the files of v.
-func (o *resticOptions) restore(volume string, in backup.Repository, v backup.Volume) (admin.ResticRestore, error) {
-	request := admin.ResticRestore{Volume: volume, From: v}
+func (o *resticOptions) restore(volume string, in backup.Repository, v backup.Volume) (adminapi.ResticRestore, error) {
+	request := adminapi.ResticRestore{Volume: volume, From: v}
 	if o.passwordFile == "" {
 		return request, nil
 	}

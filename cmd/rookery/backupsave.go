@@ -107,8 +107,8 @@ func (o *saveOptions) request(c *cobra.Command, target string) (r save.Request, 
 	}
 	warnOfBorrowed(c, o.namespaces.Only())
 	r.Named, r.Images = claims, slices.Contains(claims, peer.AllVolumes) && o.namespaces.Only() == ""
-	r.Volumes = func(all []admin.Volume) ([]backup.Volume, error) {
-		all = slices.DeleteFunc(all, func(v admin.Volume) bool { return !hasClaim(o.namespaces, v.Claim) })
+	r.Volumes = func(all []adminapi.Volume) ([]backup.Volume, error) {
+		all = slices.DeleteFunc(all, func(v adminapi.Volume) bool { return !hasClaim(o.namespaces, v.Claim) })
 		if len(all) == 0 && o.namespaces.Only() != "" {
 			return nil, fmt.Errorf("namespace %s has no volumes: `rookery volumes` lists them all", o.namespaces.Only())
 		}
@@ -118,7 +118,7 @@ func (o *saveOptions) request(c *cobra.Command, target string) (r save.Request, 
 }
 
 // scheduleKey returns the key of the site's schedule. It refuses a passphrase that no user has seen.
-func scheduleKey(ctx context.Context, client *admin.Client) (*backup.Key, error) {
+func scheduleKey(ctx context.Context, client *adminapi.Client) (*backup.Key, error) {
 	keys, err := client.BackupKeys(ctx)
 	switch {
 	case peerhttp.Status(err) == http.StatusConflict:

@@ -80,7 +80,7 @@ func (o *scheduleOptions) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	var s admin.BackupSchedule
+	var s adminapi.BackupSchedule
 	switch {
 	case o.showKey:
 		return showBackupKeys(c.Context(), client, c.OutOrStdout(), c.ErrOrStderr())
@@ -107,10 +107,10 @@ func given[T any](c *cobra.Command, flag string, value T) *T {
 	return &value
 }
 
-func (o *scheduleOptions) change(c *cobra.Command, args []string) (admin.BackupChange, error) {
+func (o *scheduleOptions) change(c *cobra.Command, args []string) (adminapi.BackupChange, error) {
 	key, badKey := readKeyFile(o.keyFile)
 	password, badPassword := readKeyFile(o.resticPasswordFile)
-	change := admin.BackupChange{
+	change := adminapi.BackupChange{
 		Every: given(c, "every", o.every), Keep: given(c, "keep", o.keep), Volumes: given(c, "volumes", o.volumes), Key: key,
 		Restic: given(c, "restic", o.restic), ResticPassword: password,
 		ResticAppendOnly: given(c, "restic-append-only", o.resticAppendOnly),
@@ -152,8 +152,8 @@ func readKeyFile(path string) ([]byte, error) {
 }
 
 // apply changes the schedule, and waits for the backup that this has requested.
-func (o *scheduleOptions) apply(ctx context.Context, client *admin.Client, change admin.BackupChange, out io.Writer) (
-	admin.BackupSchedule, error) {
+func (o *scheduleOptions) apply(ctx context.Context, client *adminapi.Client, change adminapi.BackupChange, out io.Writer) (
+	adminapi.BackupSchedule, error) {
 	s, err := client.BackupSchedule(ctx)
 	if err != nil {
 		return s, err
@@ -186,19 +186,19 @@ func (o *scheduleOptions) apply(ctx context.Context, client *admin.Client, chang
 }
 
 // showBackupKeys prints the keys, and records that a user has seen a passphrase which the leader created.
-func showBackupKeys(ctx context.Context, client *admin.Client, out, errOut io.Writer) error {
+func showBackupKeys(ctx context.Context, client *adminapi.Client, out, errOut io.Writer) error {
 	keys, err := printBackupKeys(ctx, client, out, errOut)
 	if err != nil || !keys.Unshown {
 		return err
 	}
-	if _, err := client.ChangeBackupSchedule(ctx, admin.BackupChange{KeyShown: true}); err != nil {
+	if _, err := client.ChangeBackupSchedule(ctx, adminapi.BackupChange{KeyShown: true}); err != nil {
 		fmt.Fprintln(errOut, "Warning: `rookery status` will ask you again to keep this passphrase:", err)
 	}
 	return nil
 }
 
 // printBackupKeys writes the key file to out, and the keys that differ from it to errOut.
-func printBackupKeys(ctx context.Context, client *admin.Client, out, errOut io.Writer) (admin.BackupKeys, error) {
+func printBackupKeys(ctx context.Context, client *adminapi.Client, out, errOut io.Writer) (adminapi.BackupKeys, error) {
 	keys, err := client.BackupKeys(ctx)
 	if err != nil {
 		return keys, err
@@ -214,16 +214,16 @@ func printBackupKeys(ctx context.Context, client *admin.Client, out, errOut io.W
 }
 
 // resetSchedule is also the cure for a schedule whose keys cannot be read.
-func resetSchedule(ctx context.Context, client *admin.Client, out io.Writer) (admin.BackupSchedule, error) {
+func resetSchedule(ctx context.Context, client *adminapi.Client, out io.Writer) (adminapi.BackupSchedule, error) {
 	if _, err := printBackupKeys(ctx, client, out, out); err == nil {
 		fmt.Fprintln(out, "\nKeep the above for the existing backups. The cluster forgets it.")
 	} else if peerhttp.Status(err) == 0 { // the peer has not answered
-		return admin.BackupSchedule{}, err
+		return adminapi.BackupSchedule{}, err
 	}
 	return client.ResetBackupSchedule(ctx)
 }
 
-func printSchedule(out io.Writer, s admin.BackupSchedule) error {
+func printSchedule(out io.Writer, s adminapi.BackupSchedule) error {
 	if s.Off {
 		fmt.Fprintln(out, "Scheduled backups are off. `rookery backup schedule --on` undoes that.")
 	}

@@ -208,7 +208,7 @@ func (o *packOptions) render(ctx context.Context, work string, stderr io.Writer)
 	if len(s.Manifests) == 0 {
 		return nil
 	}
-	r := request.Request{Step: request.Pack, Name: cmp.Or(s.Name, defaultBundleName), Path: s.Path, Variables: o.variables}
+	r := bundlerequest.Request{Step: bundlerequest.Pack, Name: cmp.Or(s.Name, defaultBundleName), Path: s.Path, Variables: o.variables}
 	if s.Name != "" {
 		s.Files = filepath.Join(work, bundle.Files)
 		r.Inputs, r.Archive = s.Manifests, s.Files
@@ -216,7 +216,7 @@ func (o *packOptions) render(ctx context.Context, work string, stderr io.Writer)
 		return err
 	}
 	var answer bytes.Buffer
-	var packed request.Packed
+	var packed bundlerequest.Packed
 	if err = askCarried(ctx, s.Offer.Program, r, nil, &answer); err == nil {
 		err = json.Unmarshal(answer.Bytes(), &packed)
 	}

@@ -100,7 +100,7 @@ func (o applyOptions) run(c *cobra.Command, path string) error {
 		fmt.Fprintln(out, "the site has the bundle")
 		return nil
 	}
-	return files.ask(ctx, request.Follow)
+	return files.ask(ctx, bundlerequest.Follow)
 }
 
 // bundleSite is the cluster that the command line names.
@@ -116,7 +116,7 @@ func bundleSite(out, stderr io.Writer) (apply.Site, error) {
 	return newBundleSite(own, api, out, stderr), nil
 }
 
-func newBundleSite(own *admin.Client, api kubernetes.Interface, out, stderr io.Writer) apply.Site {
+func newBundleSite(own *adminapi.Client, api kubernetes.Interface, out, stderr io.Writer) apply.Site {
 	return apply.Site{
 		Status: upgradedCluster{client: own}.Status, Peers: bundles.Client{Base: own.Base, HTTP: own.HTTP},
 		Trust: trust.New(api), Out: out, Meter: meterOn(stderr),

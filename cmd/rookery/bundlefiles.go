@@ -46,7 +46,7 @@ func (f *bundleFiles) show(ctx context.Context, plan *apply.Plan) error {
 	if !f.Has(bundle.Files) {
 		return nil
 	}
-	return f.ask(ctx, request.Diff)
+	return f.ask(ctx, bundlerequest.Diff)
 }
 
 func (f *bundleFiles) offer(ctx context.Context) error {
@@ -54,7 +54,7 @@ func (f *bundleFiles) offer(ctx context.Context) error {
 	case f.hasManifests():
 		return f.kubectl(ctx, "apply")
 	case f.Has(bundle.Files):
-		return f.ask(ctx, request.Offer)
+		return f.ask(ctx, bundlerequest.Offer)
 	}
 	return nil
 }
@@ -63,14 +63,14 @@ func (f *bundleFiles) hasManifests() bool {
 	return slices.ContainsFunc(f.Parts, func(p bundle.Part) bool { return strings.HasPrefix(p.Name, bundle.Manifests+"/") })
 }
 
-func (f *bundleFiles) ask(ctx context.Context, step request.Step) (err error) {
+func (f *bundleFiles) ask(ctx context.Context, step bundlerequest.Step) (err error) {
 	program := f.program
 	if program == "" {
 		if program, err = os.Executable(); err != nil {
 			return err
 		}
 	}
-	return askCarried(ctx, program, request.Request{
+	return askCarried(ctx, program, bundlerequest.Request{
 		Step: step, Name: f.Name, Serial: f.Serial, Signer: f.Signer(), Archive: filepath.Join(f.Dir, bundle.Files),
 		Path: f.Path, Variables: f.variables, VariablesFrom: f.from, Secret: f.secret, ClusterFlags: target.args(),
 	}, f.env, f.out)
@@ -93,13 +93,13 @@ func (f *bundleFiles) kubectl(ctx context.Context, verb string) error {
 }
 
 // askCarried has a rookery's carried program take a step. What that says of a failure is the error.
-func askCarried(ctx context.Context, program string, r request.Request, env []string, out io.Writer) error {
+func askCarried(ctx context.Context, program string, r bundlerequest.Request, env []string, out io.Writer) error {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
 	var said bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, request.Verb)
+	cmd := exec.CommandContext(ctx, program, bundlerequest.Verb)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = append(os.Environ(), env...), bytes.NewReader(text), out, &said
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, 5*time.Second
 	if err := cmd.Run(); err != nil && said.Len() > 0 {

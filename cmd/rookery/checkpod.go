@@ -15,7 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
-	carried "github.com/rundigitalplatform/rookery/cmd/rookery/trial"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/embedded"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/node/trial"
@@ -57,7 +57,7 @@ func peersTrial(ctx context.Context, cfg config) (trial.Result, error) {
 }
 
 // ownPeer is a client of this machine's peer, whatever KUBECONFIG names.
-func (c *config) ownPeer() (*admin.Client, error) {
+func (c *config) ownPeer() (*adminapi.Client, error) {
 	var client *http.Client
 	local, err := clientcmd.BuildConfigFromFlags("", filepath.Join(c.DataDir, "admin.kubeconfig"))
 	if err == nil {
@@ -66,12 +66,11 @@ func (c *config) ownPeer() (*admin.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
-	return &admin.Client{Base: local.Host, HTTP: client}, nil
+	return &adminapi.Client{Base: local.Host, HTTP: client}, nil
 }
 
 func ownTrial(ctx context.Context, cfg config, engine runtime.Runtime) (trial.Result, error) {
-	program := carried.Program()
-	if program == nil {
+	if !embedded.Trial.Carried() {
 		return nil, trial.ErrNoProgram
 	}
 	var machine unix.Sysinfo_t
@@ -88,7 +87,7 @@ func ownTrial(ctx context.Context, cfg config, engine runtime.Runtime) (trial.Re
 	files := mounts.New(dir, nil, nil)
 	files.UseLabel(host.FileLabel)
 	result, err := trial.Run(ctx, trial.Machine{
-		Runtime: engine, Mounts: files, Host: host, Memory: int64(machine.Totalram) * int64(machine.Unit), Program: program,
+		Runtime: engine, Mounts: files, Host: host, Memory: int64(machine.Totalram) * int64(machine.Unit), Program: embedded.Trial.Bytes,
 	})
 	return result, errors.Join(err, os.Remove(dir))
 }

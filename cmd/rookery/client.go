@@ -147,7 +147,7 @@ func adminConfig() (*rest.Config, error) {
 }
 
 // dial returns a client for /rookery/v1.
-func dial() (*admin.Client, error) {
+func dial() (*adminapi.Client, error) {
 	cfg, err := adminConfig()
 	if err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func dial() (*admin.Client, error) {
 type runFunc = func(c *cobra.Command, args []string) error
 
 // withClient is a verb that begins with [dial].
-func withClient(run func(c *cobra.Command, client *admin.Client, args []string) error) runFunc {
+func withClient(run func(c *cobra.Command, client *adminapi.Client, args []string) error) runFunc {
 	return func(c *cobra.Command, args []string) error {
 		client, err := dial()
 		if err != nil {
@@ -170,9 +170,9 @@ func withClient(run func(c *cobra.Command, client *admin.Client, args []string) 
 }
 
 // showing is a verb that prints the answer to one request. doing begins its error.
-func showing[T any](output *cli.Output, doing string, ask func(*admin.Client, context.Context) (T, error),
+func showing[T any](output *cli.Output, doing string, ask func(*adminapi.Client, context.Context) (T, error),
 	table func(io.Writer, T) error) runFunc {
-	return withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
+	return withClient(func(c *cobra.Command, client *adminapi.Client, _ []string) error {
 		answer, err := ask(client, c.Context())
 		if err != nil {
 			return fmt.Errorf("%s: %w", doing, err)
@@ -181,12 +181,12 @@ func showing[T any](output *cli.Output, doing string, ask func(*admin.Client, co
 	})
 }
 
-func adminClient(cfg *rest.Config) (*admin.Client, error) {
+func adminClient(cfg *rest.Config) (*adminapi.Client, error) {
 	client, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
-	return &admin.Client{Base: cfg.Host, HTTP: client}, nil
+	return &adminapi.Client{Base: cfg.Host, HTTP: client}, nil
 }
 
 // dialAPI returns a client for the Kubernetes API.

@@ -9,14 +9,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/embedded"
 )
 
 // The guard kills the pods of a lease that has ended, without a home and a cache: from memory, or, in a rookery that
 // was built without the small guard, in place.
 func TestGuardNeedsNoDisk(t *testing.T) {
 	if dir := os.Getenv("GUARD_OF"); dir != "" {
-		runCompanion([]string{guard.Verb, dir})
+		runCompanion([]string{guardVerb, dir})
 		t.Fatal("it has returned")
 	}
 	pod := exec.CommandContext(t.Context(), "sleep", "120")
@@ -42,8 +42,8 @@ func TestGuardNeedsNoDisk(t *testing.T) {
 		t.Error("the pod was not killed")
 	}
 	program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", cmd.Process.Pid))
-	if err != nil || strings.HasPrefix(program, "/memfd:guard") != guard.Carried() {
-		t.Errorf("the guard is %s (%v); the small one is carried: %t", program, err, guard.Carried())
+	if err != nil || strings.HasPrefix(program, "/memfd:guard") != embedded.Guard.Carried() {
+		t.Errorf("the guard is %s (%v); the small one is carried: %t", program, err, embedded.Guard.Carried())
 	}
 	if err := os.Remove(filepath.Join(dir, "order.json")); err != nil {
 		t.Fatal(err)
@@ -55,11 +55,11 @@ func TestGuardNeedsNoDisk(t *testing.T) {
 
 func TestMissingCompanionIsTold(t *testing.T) {
 	var log strings.Builder
-	command := companion(guard.Verb, false, slog.New(slog.NewTextHandler(&log, nil)))
+	command := companion("absent", slog.New(slog.NewTextHandler(&log, nil)))
 	if !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), "make build") {
 		t.Errorf("the log has %q", &log)
 	}
-	if strings.Join(command, " ") != "/proc/self/exe guard" {
+	if strings.Join(command, " ") != "/proc/self/exe absent" {
 		t.Errorf("the command is %q", command)
 	}
 }

@@ -8,8 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
+	"github.com/rundigitalplatform/rookery/cmd/internal/kubectlargs"
 )
 
 // completionCommand prints what makes a shell complete rookery's verbs, and kubectl's behind them.
@@ -38,19 +37,19 @@ func isCompletion(args []string) bool {
 // complete answers such a call, or has kubectl do it.
 func complete(ctx context.Context, root *cobra.Command, args []string) error {
 	call, before, last := args[:1], args[1:len(args)-1], args[len(args)-1:]
-	at := kubectl.VerbAt(before, ourVerbs(root))
+	at := kubectlargs.VerbAt(before, ourVerbs(root))
 	switch {
-	case at < 0 && kubectl.VerbAt(append(slices.Clone(before), kubectlVerb), ourVerbs(root)) < 0:
+	case at < 0 && kubectlargs.VerbAt(append(slices.Clone(before), kubectlVerb), ourVerbs(root)) < 0:
 		return asKubectl(args) // the value of a flag that stands before the verb
 	case at < 0:
-		root.ValidArgs = kubectl.Verbs()
+		root.ValidArgs = kubectlargs.Verbs()
 		root.SetArgs(slices.Concat(call, last))
 	case before[at] == kubectlVerb:
 		return asKubectl(slices.Concat(call, before[at+1:], last))
 	case before[at] == composeVerb:
 		return asCompose(slices.Concat(call, before[at:], last))
 	case isDeliveryVerb(before[at]):
-		return delivery.Exec(slices.Concat(call, before[at:], last), carriedEnv())
+		return execDelivery(slices.Concat(call, before[at:], last), carriedEnv())
 	case !slices.Contains(ourVerbs(root), before[at]):
 		return asKubectl(args)
 	default:

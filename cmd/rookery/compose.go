@@ -12,7 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
+	"github.com/rundigitalplatform/rookery/cmd/internal/kubectlargs"
 )
 
 const composeVerb = "compose"
@@ -44,7 +44,7 @@ func runCompose(args []string) error {
 
 // asCompose becomes the carried program.
 func asCompose(args []string) error {
-	return kubectl.Exec(append([]string{handover.Compose}, args...), carriedEnv())
+	return execKubectl(append([]string{handover.Compose}, args...), carriedEnv())
 }
 
 // carriedEnv is the environment that tells a carried program what the configuration says of this machine.
@@ -58,7 +58,7 @@ func carriedEnv() []string {
 		}
 	}
 	if path, ok := localKubeconfig(); ok && os.Getenv("KUBECONFIG") == "" {
-		env = kubectl.WithKubeconfig(env, path)
+		env = kubectlargs.WithKubeconfig(env, path)
 	}
 	if _, err := chosenKubeconfig().ClientConfig(); clientcmd.IsEmptyConfig(err) {
 		env = append(env, handover.NoCluster+"="+errNoCluster().Error())

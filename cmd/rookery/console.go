@@ -16,7 +16,6 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/console"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
 )
 
@@ -47,7 +46,7 @@ within ten minutes; the session lasts twelve hours at most. Add a user there, to
 				fmt.Fprintln(c.ErrOrStderr(), link.Warning)
 			}
 			if qr || !c.Flags().Changed("qr") && cli.IsTerminal(c.OutOrStdout()) {
-				return kubectl.Exec([]string{handover.QR}, []string{handover.QRText + "=" + at.String()})
+				return execKubectl([]string{handover.QR}, []string{handover.QRText + "=" + at.String()})
 			}
 			return nil
 		},
@@ -88,10 +87,10 @@ func consoleHosts(ctx context.Context, address string) (host, site string, _ err
 		return "", "", fmt.Errorf("ask for this peer's address: %w", err)
 	}
 	host = server.Host
-	if i := slices.IndexFunc(peers, func(p admin.PeerInfo) bool { return p.Self }); i >= 0 {
+	if i := slices.IndexFunc(peers, func(p adminapi.PeerInfo) bool { return p.Self }); i >= 0 {
 		host = net.JoinHostPort(peers[i].Address, server.Port())
 	}
-	if addr := admin.SiteAddressOf(peers); addr != "" {
+	if addr := adminapi.SiteAddressOf(peers); addr != "" {
 		site = net.JoinHostPort(addr, server.Port())
 	}
 	return host, site, nil

@@ -27,7 +27,7 @@ it prints the last lines of the newest such crash. Of a crash loop the first and
 	}
 	output, namespaces := cli.OutputFlag(c).WithJSONFlag(c), cli.NamespaceFilter(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		q := admin.CrashQuery{Namespace: namespaces.Only()}
+		q := adminapi.CrashQuery{Namespace: namespaces.Only()}
 		if len(args) > 0 {
 			q.Name, q.Logs = args[0], true
 		}
@@ -51,7 +51,7 @@ it prints the last lines of the newest such crash. Of a crash loop the first and
 }
 
 // askCrashes reads a name with a slash as KIND/NAME, and if that finds nothing as NAMESPACE/NAME.
-func askCrashes(ctx context.Context, q admin.CrashQuery) (all admin.Crashes, err error) {
+func askCrashes(ctx context.Context, q adminapi.CrashQuery) (all adminapi.Crashes, err error) {
 	client, err := dial()
 	if err != nil {
 		return all, err
@@ -68,7 +68,7 @@ func askCrashes(ctx context.Context, q admin.CrashQuery) (all admin.Crashes, err
 	return all, nil
 }
 
-func printCrashes(out io.Writer, all []admin.Crash, now time.Time) error {
+func printCrashes(out io.Writer, all []adminapi.Crash, now time.Time) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(out, "No crash is known.")
 		return err
@@ -85,7 +85,7 @@ func printCrashes(out io.Writer, all []admin.Crash, now time.Time) error {
 }
 
 // crashAge is "?" for a time that is clearly of a wrong clock.
-func crashAge(c admin.Crash, now time.Time) string {
+func crashAge(c adminapi.Crash, now time.Time) string {
 	if age := now.Sub(c.Time); age > -time.Minute && !c.Time.IsZero() {
 		return ago(max(age, 0))
 	}
@@ -93,7 +93,7 @@ func crashAge(c admin.Crash, now time.Time) string {
 }
 
 // printCrash prints the first of all with its lines, and lists the others.
-func printCrash(out io.Writer, all []admin.Crash, now time.Time) error {
+func printCrash(out io.Writer, all []adminapi.Crash, now time.Time) error {
 	c := all[0]
 	line := func(format string, args ...any) { fmt.Fprintln(out, cli.Printable(fmt.Sprintf(format, args...))) }
 	if len(all) > 1 {

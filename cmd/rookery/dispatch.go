@@ -12,7 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
+	"github.com/rundigitalplatform/rookery/cmd/internal/kubectlargs"
 )
 
 // run is main without the process: it returns what went wrong.
@@ -20,8 +20,8 @@ func run(ctx context.Context, program string, args []string) error {
 	if strings.HasPrefix(program, "kubectl") {
 		return asKubectl(args)
 	}
-	if slices.Equal(args, []string{request.Verb}) {
-		return runDelivery(request.Role, nil)
+	if slices.Equal(args, []string{bundlerequest.Verb}) {
+		return runDelivery(bundlerequest.Role, nil)
 	}
 	return dispatch(ctx, rootCommand(), args)
 }
@@ -31,7 +31,7 @@ func dispatch(ctx context.Context, root *cobra.Command, args []string) error {
 	if isCompletion(args) {
 		return complete(ctx, root, args)
 	}
-	switch at := kubectl.VerbAt(args, ourVerbs(root)); {
+	switch at := kubectlargs.VerbAt(args, ourVerbs(root)); {
 	case at < 0:
 	case args[at] == kubectlVerb:
 		return kubectlWithConfig(slices.Concat(args[:at], args[at+1:]))
@@ -53,12 +53,12 @@ func dispatch(ctx context.Context, root *cobra.Command, args []string) error {
 		}
 		// Flags that stand before the verb go behind it, where cobra knows which of them have a value.
 		args = slices.Concat(strings.Fields(c.CommandPath())[1:], args[:at], rest)
-	case slices.Contains(kubectl.Verbs(), args[at]):
+	case slices.Contains(kubectlargs.Verbs(), args[at]):
 		return kubectlWithConfig(args)
-	case kubectl.IsPlugin(args[at:]):
+	case kubectlargs.IsPlugin(args[at:]):
 		return asKubectl(args)
 	default:
-		return cli.UnknownVerb(root, args[at], kubectl.Verbs()...)
+		return cli.UnknownVerb(root, args[at], kubectlargs.Verbs()...)
 	}
 	root.SetArgs(append([]string{}, args...)) // for nil, cobra would read os.Args
 	c, err := root.ExecuteContextC(ctx)
@@ -99,7 +99,7 @@ func kubectlWithConfig(args []string) error {
 
 // takeConfig heeds rookery's --config among the arguments of a carried program, and returns the others.
 func takeConfig(args []string) ([]string, error) {
-	args, path, found := kubectl.CutFlag(args, "--config")
+	args, path, found := kubectlargs.CutFlag(args, "--config")
 	if !found {
 		return args, nil
 	}
@@ -116,17 +116,17 @@ func asKubectl(args []string) error {
 	if err != nil {
 		return err
 	}
-	return kubectl.Exec(args, env)
+	return execKubectl(args, env)
 }
 
 // kubectlEnv is the environment for kubectl. It is an error if kubectl would find no cluster, and try localhost:8080.
 func kubectlEnv(args []string) ([]string, error) {
-	if os.Getenv("KUBECONFIG") == "" && !kubectl.HasFlag(args, "--kubeconfig") {
+	if os.Getenv("KUBECONFIG") == "" && !kubectlargs.HasFlag(args, "--kubeconfig") {
 		if path, ok := localKubeconfig(); ok {
-			return kubectl.WithKubeconfig(os.Environ(), path), nil
+			return kubectlargs.WithKubeconfig(os.Environ(), path), nil
 		}
 	}
-	if os.Getenv("KUBERNETES_MASTER") == "" && kubectl.NeedsKubeconfig(args) {
+	if os.Getenv("KUBERNETES_MASTER") == "" && kubectlargs.NeedsKubeconfig(args) {
 		if _, err := chosenKubeconfig().ClientConfig(); clientcmd.IsEmptyConfig(err) {
 			return nil, errNoCluster()
 		}

@@ -43,7 +43,7 @@ func (c *config) probed(ctx context.Context) (all []check.Finding) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	var status admin.Status
+	var status adminapi.Status
 	peer, err := c.ownPeer()
 	if err == nil {
 		status, err = peer.Status(ctx)
@@ -54,7 +54,7 @@ func (c *config) probed(ctx context.Context) (all []check.Finding) {
 	}
 	for _, p := range status.Problems {
 		switch id := strings.Split(p.ID, "/"); {
-		case p.ID == admin.PeerID(status.Peer, "forwarding"):
+		case p.ID == adminapi.PeerID(status.Peer, "forwarding"):
 			all = append(all, check.Finding{What: what, Level: check.Fatal, Found: p.What, Cure: p.Do})
 		case id[0] == "link" && slices.Contains(id[1:], status.Peer):
 			all = append(all, check.Finding{What: what, Level: check.Warn, Found: p.What, Cure: p.Do})

@@ -41,9 +41,9 @@ func imageLoadCommand() *cobra.Command {
 		if len(paths) == 0 {
 			paths = []string{"-"}
 		}
-		var results []admin.ImageResult
+		var results []adminapi.ImageResult
 		for _, path := range paths {
-			err := loadImage(c, path, peerArgument(*peer), func(r admin.ImageResult) {
+			err := loadImage(c, path, peerArgument(*peer), func(r adminapi.ImageResult) {
 				if r.Error != "" && len(paths) > 1 {
 					r.Error = path + ": " + r.Error
 				}
@@ -63,7 +63,7 @@ func imageLoadCommand() *cobra.Command {
 			tellSkipped(c, results)
 		}
 		err := output.Print(c.OutOrStdout(), results, func() error { return nil })
-		if err == nil && slices.ContainsFunc(results, func(r admin.ImageResult) bool { return r.Error != "" }) {
+		if err == nil && slices.ContainsFunc(results, func(r adminapi.ImageResult) bool { return r.Error != "" }) {
 			err = errors.New("the image is not on every peer; fix the errors above and run this again")
 		}
 		return err
@@ -72,8 +72,8 @@ func imageLoadCommand() *cobra.Command {
 }
 
 // tellSkipped names the peers that run pods and have no result: the one that answers leaves out who is not alive.
-func tellSkipped(c *cobra.Command, results []admin.ImageResult) {
-	var peers []admin.PeerInfo
+func tellSkipped(c *cobra.Command, results []adminapi.ImageResult) {
+	var peers []adminapi.PeerInfo
 	client, err := dial()
 	if err == nil {
 		peers, err = client.Peers(c.Context())
@@ -82,7 +82,7 @@ func tellSkipped(c *cobra.Command, results []admin.ImageResult) {
 		fmt.Fprintf(c.ErrOrStderr(), "It is not known whether these are all peers: %v\n", err)
 	}
 	for _, p := range peers {
-		if !p.Witness && !slices.ContainsFunc(results, func(r admin.ImageResult) bool { return r.Peer == p.Name }) {
+		if !p.Witness && !slices.ContainsFunc(results, func(r adminapi.ImageResult) bool { return r.Peer == p.Name }) {
 			fmt.Fprintf(c.ErrOrStderr(), "%s: skipped, because it was not alive; it fetches an image from the others "+
 				"when a pod needs it\n", p.Name)
 		}
@@ -90,7 +90,7 @@ func tellSkipped(c *cobra.Command, results []admin.ImageResult) {
 }
 
 // loadImage sends the archive at path, or stdin for "-", and calls each as the peers finish.
-func loadImage(c *cobra.Command, path, peer string, each func(admin.ImageResult)) error {
+func loadImage(c *cobra.Command, path, peer string, each func(adminapi.ImageResult)) error {
 	in, name, size := c.InOrStdin(), "standard input", int64(0)
 	if path != "-" {
 		file, err := os.Open(path)
@@ -121,7 +121,7 @@ func loadImage(c *cobra.Command, path, peer string, each func(admin.ImageResult)
 	meter := cli.NewProgress(c.ErrOrStderr(), name, size)
 	defer meter.Done()
 	body := io.MultiReader(meter.Reader(archive), atEOF(meter.Done)) // the peers' own work has no bytes to show
-	err = client.LoadImage(c.Context(), body, peer, func(r admin.ImageResult) {
+	err = client.LoadImage(c.Context(), body, peer, func(r adminapi.ImageResult) {
 		if meter.Done(); r.Error != "" && fault() != nil {
 			r.Error = fault().Error()
 		}

@@ -21,12 +21,12 @@ func imageListCommand() *cobra.Command {
 		Use: "list", Short: "Show which images are on which peers, where they are missing, and who uses them",
 		Example: "  rookery image list\n  # With digests\n  rookery image list -o yaml",
 	}
-	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "list images", (*admin.Client).Images, printImages)
+	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "list images", (*adminapi.Client).Images, printImages)
 	return c
 }
 
 // printImages prints a table, and below it why images are missing.
-func printImages(out io.Writer, list admin.ImageList) error {
+func printImages(out io.Writer, list adminapi.ImageList) error {
 	cell := func(items []string) string { return cmp.Or(cli.Printable(strings.Join(items, ",")), "-") }
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "IMAGE\tID\tSIZE\tON\tMISSING ON\tUSED BY")

@@ -120,14 +120,14 @@ func (s *subject) complete() error {
 	case s.user == "" && len(s.groups) > 0:
 		return errors.New("--group needs --user: name the user who is in these groups")
 	case s.user == "":
-		s.user, s.groups = "admin", []string{admin.Group}
+		s.user, s.groups = "admin", []string{adminapi.Group}
 		return nil
 	case strings.HasPrefix(s.user, "system:"):
 		return fmt.Errorf("user %q: names that begin with system: are those of components; choose another", s.user)
 	}
 	for _, g := range s.groups {
-		if g == "" || strings.HasPrefix(g, "system:") && g != admin.Group {
-			return fmt.Errorf("group %q: groups that begin with system: are given by the API itself, all but %s; choose another and bind a role to it", g, admin.Group)
+		if g == "" || strings.HasPrefix(g, "system:") && g != adminapi.Group {
+			return fmt.Errorf("group %q: groups that begin with system: are given by the API itself, all but %s; choose another and bind a role to it", g, adminapi.Group)
 		}
 	}
 	if s.expires == 0 {
@@ -138,7 +138,7 @@ func (s *subject) complete() error {
 
 // hint says what the user can do next.
 func (s *subject) hint() string {
-	if slices.Contains(s.groups, admin.Group) {
+	if slices.Contains(s.groups, adminapi.Group) {
 		return ""
 	}
 	whom := "--user=" + s.user

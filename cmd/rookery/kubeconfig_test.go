@@ -11,7 +11,7 @@ import (
 
 func TestSubjectOfAKubeconfig(t *testing.T) {
 	nobody := subject{}
-	if err := nobody.complete(); err != nil || nobody.user != "admin" || !slices.Equal(nobody.groups, []string{admin.Group}) || nobody.hint() != "" {
+	if err := nobody.complete(); err != nil || nobody.user != "admin" || !slices.Equal(nobody.groups, []string{adminapi.Group}) || nobody.hint() != "" {
 		t.Errorf("nobody named: %+v, %v", nobody, err)
 	}
 	bob := subject{user: "bob", groups: []string{"developers"}}

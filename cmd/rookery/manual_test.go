@@ -14,8 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli/clitest"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
+	"github.com/rundigitalplatform/rookery/cmd/internal/kubectlargs"
 )
 
 var (
@@ -54,7 +53,7 @@ func commandsIn(text string) (commands [][]string) {
 // exists says which verb or flag of a command line the tree lacks. Placeholders are arguments, and so is all that
 // follows a placeholder for a verb.
 func exists(root *cobra.Command, args []string) error {
-	at := kubectl.VerbAt(args, ourVerbs(root))
+	at := kubectlargs.VerbAt(args, ourVerbs(root))
 	if at >= 0 && isKubectls(args[at]) {
 		return nil
 	}
@@ -141,7 +140,7 @@ func TestCommandsOfTheManualExist(t *testing.T) {
 func TestCommandsOfMessagesExist(t *testing.T) {
 	root := rootCommand()
 	clitest.Quoted(t, "../..", func(args []string) error {
-		if slices.Index(args, guard.Verb) == 0 { // only the daemon runs it, and it is in no tree
+		if slices.Index(args, guardVerb) == 0 { // only the daemon runs it, and it is in no tree
 			return nil
 		}
 		return exists(root, args)

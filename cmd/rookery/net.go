@@ -36,7 +36,7 @@ func netCommand() *cobra.Command {
 	return c
 }
 
-func askService(c *cobra.Command, arg string) (s admin.Service, err error) {
+func askService(c *cobra.Command, arg string) (s adminapi.Service, err error) {
 	namespace, service, err := namespacedArgument(c, "service", arg)
 	if err != nil {
 		return s, err
@@ -57,13 +57,13 @@ func netCheckCommand() *cobra.Command {
 		Example: "  rookery net check",
 	}
 	output := cli.OutputFlag(c).WithJSONFlag(c)
-	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
+	c.RunE = withClient(func(c *cobra.Command, client *adminapi.Client, _ []string) error {
 		probes, err := client.NetCheck(c.Context())
 		if err != nil {
 			return fmt.Errorf("check the network: %w", err)
 		}
 		err = output.Print(c.OutOrStdout(), probes, func() error { return printProbes(c.OutOrStdout(), probes) })
-		if slices.ContainsFunc(probes, func(p admin.Probe) bool { return p.Failed != "" }) {
+		if slices.ContainsFunc(probes, func(p adminapi.Probe) bool { return p.Failed != "" }) {
 			return errors.Join(err, errors.New("some network checks failed"))
 		}
 		return err
@@ -82,7 +82,7 @@ connections outlive that. A peer that is away follows when it is back.`,
 		Example: "  rookery net use vxlan", ValidArgs: []string{"wireguard", "vxlan", "direct"},
 	}
 	output := cli.OutputFlag(c).WithJSONFlag(c)
-	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
+	c.RunE = withClient(func(c *cobra.Command, client *adminapi.Client, args []string) error {
 		if err := client.SetBackend(c.Context(), args[0]); err != nil {
 			return fmt.Errorf("change the network backend: %w", err)
 		}
@@ -95,7 +95,7 @@ connections outlive that. A peer that is away follows when it is back.`,
 	return c
 }
 
-func printService(out io.Writer, s admin.Service) error {
+func printService(out io.Writer, s adminapi.Service) error {
 	fmt.Fprintf(out, "As peer %s sees it\n", s.Peer)
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	for _, a := range s.Addresses {
@@ -128,7 +128,7 @@ func orDash(s string) string {
 	return s
 }
 
-func printProbes(out io.Writer, probes []admin.Probe) error {
+func printProbes(out io.Writer, probes []adminapi.Probe) error {
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "FROM\tWHAT\tTO\tREACHED")
 	for _, p := range probes {

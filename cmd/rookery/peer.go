@@ -8,17 +8,10 @@ import (
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/dockersocket"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/filetools"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/passkey"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/trial"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/embedded"
+	"github.com/rundigitalplatform/rookery/configs"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/peer"
-	"github.com/rundigitalplatform/rookery/peer/power/shutdown"
 )
 
 // peer is what the running peer is told: every setting, parsed. It opens the logs that are set.
@@ -28,24 +21,26 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 		Ports:      c.ports(id.Settings()),
 		EvictAfter: c.EvictAfter, CopyLimit: int64(c.CopyLimit) * 1e6, LANNames: c.Names.serves(), Engine: kept.podman, Storage: kept,
 		Watchdog:  c.Watchdog,
-		Delivery:  delivery.Path,
-		Mount:     mount.Path,
-		Passkey:   passkey.Path,
-		WireGuard: companion(wireguard.Verb, wireguard.Carried(), log),
-		Guard:     companion(guard.Verb, guard.Carried(), log), Log: log,
+		Delivery:  embedded.Delivery.Unpack,
+		Mount:     embedded.Mount.Unpack,
+		Passkey:   embedded.Passkey.Unpack,
+		WireGuard: companion(embedded.WireGuard, log),
+		Guard:     companion(embedded.Guard, log), Log: log,
 		Pods: peer.Pods{LogsDir: c.PodLogsDir, Labels: c.Labels, UnsafeSysctls: c.UnsafeSysctls, Max: c.Resources.MaxPods, Images: c.Images.Policy},
 	}
 	cfg.SettlePool = []string{"/proc/self/exe", settlePoolVerb}
-	cfg.Pods.Trial = trial.Program()
+	if embedded.Trial.Carried() {
+		cfg.Pods.Trial = embedded.Trial.Bytes
+	}
 	cfg.DockerHost = dockerwire.Socket(c.DataDir)
 	cfg.ManualFirewall = c.ManualFirewall
-	cfg.Pods.DockerSocket = dockersocket.Program
-	cfg.Pods.FileTools = filetools.Program
+	cfg.Pods.DockerSocket = embedded.DockerSocket.Bytes
+	cfg.Pods.FileTools = embedded.FileTools.InMemory
 	cfg.Rebalance = c.Rebalance.after
 	request := stopRequest(c.DataDir)
 	cfg.EndPods, cfg.Stopped = request.endPods, func(notice string) { request.answer(notice, log) }
 	cfg.Diagnosis = c.diagnose
-	cfg.MachineStops = func() bool { return daemon.MachineStops(shutdown.StopTimeout, log) }
+	cfg.MachineStops = func() bool { return daemon.MachineStops(configs.StopTimeout, log) }
 	if c.AdvertiseAddress != "" {
 		cfg.Advertised = addr
 	}

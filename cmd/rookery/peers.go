@@ -18,7 +18,7 @@ func peersCommand() *cobra.Command {
 		Use: "peers", Short: "Who belongs to the cluster and how they are",
 		Example: "  rookery peers\n  rookery peers add pi@192.168.1.12\n  rookery peers remove pi3",
 	}
-	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "list peers", (*admin.Client).Peers, printPeers)
+	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "list peers", (*adminapi.Client).Peers, printPeers)
 	cli.AddList(c)
 	c.AddCommand(peersAddCommand(), peersRemoveCommand())
 	return c
@@ -39,14 +39,14 @@ func completePeers(c *cobra.Command, given []string, _ string) (names []cobra.Co
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-func stateText(p admin.PeerInfo) string {
+func stateText(p adminapi.PeerInfo) string {
 	if p.SwitchedOff() {
 		return "off"
 	}
 	return p.State
 }
 
-func printPeers(out io.Writer, peers []admin.PeerInfo) error {
+func printPeers(out io.Writer, peers []adminapi.PeerInfo) error {
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "NAME\tADDRESS\tSTATE\tROLE\tROUND TRIP\tPODS\tVERSION\tJOINED")
 	for _, p := range peers {
@@ -71,7 +71,7 @@ func printPeers(out io.Writer, peers []admin.PeerInfo) error {
 		role, pods := p.Role, strings.Join(p.PodCIDRs, ",")
 		if p.Witness {
 			pods = "-"
-			if role == admin.Voter {
+			if role == adminapi.Voter {
 				role = "witness"
 			} else {
 				role += " (witness)"

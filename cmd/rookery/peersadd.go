@@ -76,14 +76,14 @@ A machine of another architecture, or one without internet, needs packages:
 // members are the peers of the cluster that has made a token.
 type members struct {
 	token string
-	peers []admin.PeerInfo
+	peers []adminapi.PeerInfo
 }
 
 // Has implements [machines.Cluster].
 func (m members) Has(peer string, ca *x509.Certificate) bool {
 	token, err := cluster.ParseToken(m.token)
 	return err == nil && token.Pin == identity.Pin(ca) &&
-		slices.ContainsFunc(m.peers, func(p admin.PeerInfo) bool { return p.Name == peer })
+		slices.ContainsFunc(m.peers, func(p adminapi.PeerInfo) bool { return p.Name == peer })
 }
 
 // operator offers other machines this program, and the packages of a directory if one is given.

@@ -38,7 +38,7 @@ would be left behind, it asks first when it is run at a terminal.`,
 
 // peerRemoval takes a peer out of the cluster, after it has said what that means for the volumes there.
 type peerRemoval struct {
-	client      *admin.Client
+	client      *adminapi.Client
 	name        string
 	out, errOut io.Writer
 	answers     io.Reader // nil: nobody is asked

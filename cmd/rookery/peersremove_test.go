@@ -14,23 +14,23 @@ import (
 
 func TestPeerRemovalNamesVolumes(t *testing.T) {
 	at := new(time.Now().Add(-5 * time.Minute))
-	with := func(copies ...admin.VolumeCopy) []admin.Volume {
-		return []admin.Volume{
+	with := func(copies ...adminapi.VolumeCopy) []adminapi.Volume {
+		return []adminapi.Volume{
 			{Claim: "shop/data", Kind: "replicated", Peer: "h3", Copies: copies}, {Claim: "shop/other", Kind: "local", Peer: "h1"},
 		}
 	}
-	inSync, outdated := admin.VolumeCopy{Peer: "h1", At: at}, admin.VolumeCopy{Peer: "h2", At: at, Outdated: true}
-	local := []admin.Volume{{Name: "pvc-1", Kind: "local", Peer: "h3"}}
+	inSync, outdated := adminapi.VolumeCopy{Peer: "h1", At: at}, adminapi.VolumeCopy{Peer: "h2", At: at, Outdated: true}
+	local := []adminapi.Volume{{Name: "pvc-1", Kind: "local", Peer: "h3"}}
 	for _, tt := range []struct {
-		volumes       []admin.Volume // nil: they cannot be listed
-		answer, says  string         // no answer: no terminal
+		volumes       []adminapi.Volume // nil: they cannot be listed
+		answer, says  string            // no answer: no terminal
 		asks, removes bool
 	}{
 		{with(outdated, inSync), "no", "shop/data fails over to its copy on h1", false, true},
 		{with(outdated), "yes", "(on h2, 5m old) and waits: `rookery volumes promote shop/data`", true, true},
-		{with(admin.VolumeCopy{Peer: "h2"}), "y", "has no copy and is lost with the peer", true, true},
-		{with(admin.VolumeCopy{Peer: "h2", Unknown: "timeout"}), "no", "waits for h2", true, false},
-		{[]admin.Volume{{Kind: "replicated", Peer: "h3", Copies: []admin.VolumeCopy{inSync}, Unfenced: true}}, "no", "hold no lease", true, false},
+		{with(adminapi.VolumeCopy{Peer: "h2"}), "y", "has no copy and is lost with the peer", true, true},
+		{with(adminapi.VolumeCopy{Peer: "h2", Unknown: "timeout"}), "no", "waits for h2", true, false},
+		{[]adminapi.Volume{{Kind: "replicated", Peer: "h3", Copies: []adminapi.VolumeCopy{inSync}, Unfenced: true}}, "no", "hold no lease", true, false},
 		{local, "no", "pvc-1 is local and is lost with the peer", true, false},
 		{local, "", "its files stay on that machine's disk", false, true},
 		{nil, "no", "It is not known which volumes are on h3", false, true},
@@ -52,7 +52,7 @@ func TestPeerRemovalNamesVolumes(t *testing.T) {
 			}
 		}))
 		var out strings.Builder
-		r := peerRemoval{client: &admin.Client{Base: server.URL, HTTP: server.Client()}, name: "h3", out: &out, errOut: &out}
+		r := peerRemoval{client: &adminapi.Client{Base: server.URL, HTTP: server.Client()}, name: "h3", out: &out, errOut: &out}
 		if tt.answer != "" {
 			r.answers = strings.NewReader(tt.answer + "\n")
 		}

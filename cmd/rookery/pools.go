@@ -28,7 +28,7 @@ func poolsCommand() *cobra.Command {
 			`and DATA counts its volumes, copies, snapshots and kept data. The pool "default" is in the data directory.`,
 		Example: `  rookery pools
   rookery pools add big pi1 /mnt/big`}
-	c.RunE = showing(cli.OutputFlag(c), "list pools", (*admin.Client).Pools, printPools)
+	c.RunE = showing(cli.OutputFlag(c), "list pools", (*adminapi.Client).Pools, printPools)
 	cli.AddList(c)
 	c.AddCommand(poolsAddCommand(), poolsRenameCommand(), poolsRemoveCommand(), poolsExtractCommand())
 	return c
@@ -114,12 +114,12 @@ func poolsAddCommand() *cobra.Command {
 			`name is taken over with its volumes, and so is such a pool at the top of it. Above any other pool, no new one ` +
 			`is made. For a pool that is being removed, this ends the removal.`,
 		Example: `  rookery pools add big pi1 /mnt/big`,
-		RunE: withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
+		RunE: withClient(func(c *cobra.Command, client *adminapi.Client, args []string) error {
 			name, peer := args[0], peerArgument(args[1])
 			if args[2] == "" {
 				return errors.New("the directory is empty: write its absolute path")
 			}
-			if err := changePool(c.Context(), client, peer, name, admin.PoolChange{Dir: args[2]}); err != nil {
+			if err := changePool(c.Context(), client, peer, name, adminapi.PoolChange{Dir: args[2]}); err != nil {
 				return fmt.Errorf("add pool %s to %s: %w", name, peer, err)
 			}
 			fmt.Fprintf(c.OutOrStdout(), "%s has the pool %s.\n", peer, name)
@@ -128,7 +128,7 @@ func poolsAddCommand() *cobra.Command {
 }
 
 // tellAdopted names the data that has come with a pool from an earlier installation.
-func tellAdopted(c *cobra.Command, client *admin.Client, peer, name string) error {
+func tellAdopted(c *cobra.Command, client *adminapi.Client, peer, name string) error {
 	all, err := client.Pools(c.Context())
 	if err != nil {
 		return fmt.Errorf("list pools: %w", err)
@@ -152,11 +152,11 @@ func poolsRenameCommand() *cobra.Command {
 		Long: `Renames a pool, as after its disk has taken the place of another. No data moves and no pod restarts. ` +
 			`Volumes and StorageClasses still ask for the names that they asked for.`,
 		Example: `  rookery pools rename new pi1 big`,
-		RunE: withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
+		RunE: withClient(func(c *cobra.Command, client *adminapi.Client, args []string) error {
 			name, peer := args[0], peerArgument(args[1])
 			err := volume.ValidPool(args[2])
 			if err == nil {
-				err = changePool(c.Context(), client, peer, name, admin.PoolChange{Name: args[2]})
+				err = changePool(c.Context(), client, peer, name, adminapi.PoolChange{Name: args[2]})
 			}
 			if err != nil {
 				return fmt.Errorf("rename pool %s of %s: %w", name, peer, err)
@@ -167,7 +167,7 @@ func poolsRenameCommand() *cobra.Command {
 }
 
 // changePool first finds out whether the peer knows of pools.
-func changePool(ctx context.Context, client *admin.Client, peer, name string, how admin.PoolChange) error {
+func changePool(ctx context.Context, client *adminapi.Client, peer, name string, how adminapi.PoolChange) error {
 	all, err := client.Pools(ctx)
 	if err = cmp.Or(volume.ValidPool(name), err); err == nil {
 		_, err = poolOf(all, peer, volume.DefaultPool)
@@ -202,12 +202,12 @@ func poolsRemoveCommand() *cobra.Command {
 			`reports an obstacle; "rookery pools add" ends that. The volumes still ask for the pool, and return if it is added again.`,
 		Example: `  rookery pools remove big pi1 --to bigger
   rookery pools remove big pi1 --force`}
-	var how admin.PoolChange
+	var how adminapi.PoolChange
 	c.Flags().StringVar(&how.Successor, "to", volume.DefaultPool, "the pool that gets the data")
 	c.Flags().BoolVar(&how.Force, "force", false, "give up the data of a pool whose disk is missing or has failed")
 	yes := c.Flags().BoolP("yes", "y", false, "with --force: do not ask")
 	c.MarkFlagsMutuallyExclusive("to", "force")
-	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
+	c.RunE = withClient(func(c *cobra.Command, client *adminapi.Client, args []string) error {
 		name, peer := args[0], peerArgument(args[1])
 		if how.Force {
 			if err := confirmLoss(c, client, peer, name, *yes); err != nil {
@@ -237,7 +237,7 @@ func poolsRemoveCommand() *cobra.Command {
 }
 
 // confirmLoss names the data of a pool, and asks whether it is to be given up.
-func confirmLoss(c *cobra.Command, client *admin.Client, peer, name string, yes bool) error {
+func confirmLoss(c *cobra.Command, client *adminapi.Client, peer, name string, yes bool) error {
 	all, err := client.Pools(c.Context())
 	if err != nil {
 		return fmt.Errorf("list pools: %w", err)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/embedded"
 	"github.com/rundigitalplatform/rookery/volume/store/contents"
 	"github.com/rundigitalplatform/rookery/volume/store/extract"
 )
@@ -42,7 +42,7 @@ Nothing is overwritten. A directory whose name ends in .incomplete lacks files: 
 		if os.Geteuid() != 0 {
 			return errors.New("`rookery pools extract` needs root: run it with sudo")
 		}
-		disk, err := extract.Open(args[0], mount.Path)
+		disk, err := extract.Open(args[0], embedded.Mount.Unpack)
 		if err != nil {
 			return fmt.Errorf("look for pools: %w", err)
 		}

@@ -20,7 +20,7 @@ import (
 )
 
 // followMoves shows the moves of the pools that look picks, until that is done or fails, or all of them are stuck.
-func followMoves(c *cobra.Command, client *admin.Client,
+func followMoves(c *cobra.Command, client *adminapi.Client,
 	look func(all []inventory.Pool) (left []inventory.Pool, done bool, err error)) error {
 	for told := map[string]bool{}; ; {
 		all, err := client.Pools(c.Context())

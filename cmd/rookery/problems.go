@@ -19,12 +19,12 @@ func problemsCommand() *cobra.Command {
 		Use: "problems", Short: "What was wrong in the last six weeks, the oldest first",
 		Example: "  rookery problems\n  rookery problems -o yaml",
 	}
-	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "ask for the problems", (*admin.Client).ProblemHistory, printHistory)
+	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "ask for the problems", (*adminapi.Client).ProblemHistory, printHistory)
 	cli.AddList(c)
 	return c
 }
 
-func printHistory(out io.Writer, all []admin.Problem) error {
+func printHistory(out io.Writer, all []adminapi.Problem) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(out, "No problem has lasted long enough to be remembered. `rookery status` shows what is wrong now.")
 		return err

@@ -15,7 +15,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/report"
-	"github.com/rundigitalplatform/rookery/admin/report/diagnosis"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 )
 
@@ -90,7 +89,7 @@ func (t meteredTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-func statusText(s admin.Status) (string, error) {
+func statusText(s adminapi.Status) (string, error) {
 	var b strings.Builder
 	err := printStatus(&b, s)
 	return b.String(), err
@@ -110,6 +109,6 @@ func givenSettings(f *pflag.FlagSet) map[string]string {
 }
 
 // diagnose is what the daemon tells of itself for a report.
-func (c *config) diagnose(ctx context.Context) admin.Diagnosis {
-	return diagnosis.Daemon{Version: version, Settings: c.given, Environ: os.Environ(), Stderr: "/proc/self/fd/2", Cgroups: "/proc/self/cgroup"}.Diagnose(ctx)
+func (c *config) diagnose(ctx context.Context) adminapi.Diagnosis {
+	return report.Daemon{Version: version, Settings: c.given, Environ: os.Environ(), Stderr: "/proc/self/fd/2", Cgroups: "/proc/self/cgroup"}.Diagnose(ctx)
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/embedded"
 	"github.com/rundigitalplatform/rookery/node/podlogs"
 	"github.com/rundigitalplatform/rookery/peer/reset"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
@@ -116,7 +116,7 @@ func (cfg *config) stopped(grace time.Duration, stderr io.Writer) (_ reset.Confi
 	}()
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	peer := reset.Config{DataDir: cfg.DataDir, Logs: podlogs.Dir(cfg.PodLogsDir), Grace: grace, Log: log}
-	peer.Mount, peer.Out = mount.Path, stderr
+	peer.Mount, peer.Out = embedded.Mount.Unpack, stderr
 	votes, err := identity.IsWitness(cfg.DataDir)
 	if last := cfg.footprint(); err != nil || votes || last != nil && last.Witness {
 		return peer, unlock, err

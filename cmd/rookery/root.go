@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
+	"github.com/rundigitalplatform/rookery/cmd/internal/kubectlargs"
 )
 
 const kubectlVerb = "kubectl"
@@ -123,10 +123,10 @@ func helpCommand() *cobra.Command {
 				return found.Help()
 			case found.HasParent():
 				return cli.UnknownVerb(found, rest[0])
-			case slices.Contains(kubectl.Verbs(), rest[0]):
+			case slices.Contains(kubectlargs.Verbs(), rest[0]):
 				return asKubectl(append(rest, "--help"))
 			}
-			return cli.UnknownVerb(found, rest[0], kubectl.Verbs()...)
+			return cli.UnknownVerb(found, rest[0], kubectlargs.Verbs()...)
 		},
 	})
 }

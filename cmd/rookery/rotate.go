@@ -20,7 +20,7 @@ func rotateCommand() *cobra.Command {
 minutes later. Backups that do not have the keys in them, and were made before, need a copy of
 the file of keys from before.`,
 		Example: "  rookery rotate secrets",
-		RunE: withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
+		RunE: withClient(func(c *cobra.Command, client *adminapi.Client, _ []string) error {
 			ctx, cancel := context.WithTimeout(c.Context(), rotationPatience)
 			defer cancel()
 			return rotateSecrets(ctx, client, c.OutOrStdout())
@@ -31,7 +31,7 @@ the file of keys from before.`,
 // rotationPatience is how long rotations are waited for; they go on afterwards.
 const rotationPatience = 5 * time.Minute
 
-func rotateSecrets(ctx context.Context, client *admin.Client, out io.Writer) error {
+func rotateSecrets(ctx context.Context, client *adminapi.Client, out io.Writer) error {
 	before, err := client.SecretsKey(ctx)
 	if err == nil {
 		err = client.RotateSecretsKey(ctx)
@@ -66,12 +66,12 @@ func rotateSecrets(ctx context.Context, client *admin.Client, out io.Writer) err
 }
 
 // withoutKey names the peers that have missed a rotation of the key of Secrets, and warns if one machine alone has it.
-func withoutKey(peers []admin.PeerInfo) string {
+func withoutKey(peers []adminapi.PeerInfo) string {
 	var have, off []string
 	for _, p := range peers {
 		switch {
 		case p.Witness: // it has no keys
-		case p.State == admin.Alive:
+		case p.State == adminapi.Alive:
 			have = append(have, p.Name)
 		default:
 			off = append(off, p.Name)

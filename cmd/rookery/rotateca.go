@@ -31,7 +31,7 @@ If a machine was stolen, take it out first: rookery peers remove NAME.`,
 		Example: `  rookery rotate ca
   rookery rotate ca --keep-old 30d
   rookery rotate ca --finish`,
-		RunE: withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
+		RunE: withClient(func(c *cobra.Command, client *adminapi.Client, _ []string) error {
 			out := c.OutOrStdout()
 			now, err := client.CA(c.Context())
 			if err != nil {

@@ -22,7 +22,7 @@ no peer loses sight of another. A peer that is off gets the key when it is back.
 If a machine was stolen, do this last, or it gets the new key, too: first
 ` + "`rookery peers remove NAME`, then `rookery rotate ca`.",
 		Example: "  rookery rotate gossip",
-		RunE: withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
+		RunE: withClient(func(c *cobra.Command, client *adminapi.Client, _ []string) error {
 			ctx, cancel := context.WithTimeout(c.Context(), rotationPatience)
 			defer cancel()
 			if err := client.RotateGossipKey(ctx); err != nil {
@@ -33,7 +33,7 @@ If a machine was stolen, do this last, or it gets the new key, too: first
 }
 
 // followGossipKey waits until every living peer has dropped the old key.
-func followGossipKey(ctx context.Context, client *admin.Client, out io.Writer) error {
+func followGossipKey(ctx context.Context, client *adminapi.Client, out io.Writer) error {
 	var last gossipkey.Progress
 	for ctx.Err() == nil {
 		now, err := client.GossipKey(ctx)

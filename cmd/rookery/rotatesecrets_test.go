@@ -8,10 +8,10 @@ import (
 )
 
 func TestARotationWarnsWhenOneMachineAloneHasTheKey(t *testing.T) {
-	peers := make([]admin.PeerInfo, 3)
-	peers[0].Name, peers[0].State = "h1", admin.Alive
+	peers := make([]adminapi.PeerInfo, 3)
+	peers[0].Name, peers[0].State = "h1", adminapi.Alive
 	peers[1].Name = "h2"
-	peers[2].Name, peers[2].State = "h3", admin.Alive
+	peers[2].Name, peers[2].State = "h3", adminapi.Alive
 	for _, witness := range []bool{false, true} {
 		peers[2].Witness = witness
 		got := withoutKey(peers)

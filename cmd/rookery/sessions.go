@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
 )
@@ -25,8 +25,8 @@ func sessionsCommand() *cobra.Command {
 	}
 	output := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		var all []accountwire.Device
-		if err := callSessions(c.Context(), http.MethodGet, accountwire.DevicesPath, &all); err != nil {
+		var all []adminwire.Device
+		if err := callSessions(c.Context(), http.MethodGet, adminwire.DevicesPath, &all); err != nil {
 			return fmt.Errorf("list sessions: %w", err)
 		}
 		return output.Print(c.OutOrStdout(), all, func() error {
@@ -45,7 +45,7 @@ func sessionsCommand() *cobra.Command {
 		Aliases: []string{"rm", "remove", "delete"}, Example: "  rookery sessions revoke k3x7abq2mf",
 		RunE: func(c *cobra.Command, args []string) error {
 			var ended apiserver.SessionEnded
-			if err := callSessions(c.Context(), http.MethodDelete, accountwire.DevicesPath+"/"+url.PathEscape(args[0]), &ended); err != nil {
+			if err := callSessions(c.Context(), http.MethodDelete, adminwire.DevicesPath+"/"+url.PathEscape(args[0]), &ended); err != nil {
 				return fmt.Errorf("revoke session: %w", err)
 			}
 			fmt.Fprintf(c.OutOrStdout(), "device %s is signed out\n", args[0])

@@ -39,7 +39,7 @@ environment and configuration file win over what the cluster has.`,
 	}
 	output := cli.OutputFlag(c)
 	all := c.Flags().Bool("all", false, "also list those that have their default")
-	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
+	c.RunE = withClient(func(c *cobra.Command, client *adminapi.Client, _ []string) error {
 		s, err := askSettings(c.Context(), client)
 		if err != nil {
 			return err
@@ -60,13 +60,13 @@ the cluster stores its content.`,
 	}, settingsToSet), changingSettings(&cobra.Command{
 		Use: "unset KEY...", Short: "Remove settings from the cluster, so that they have their defaults",
 		Example: "  rookery settings unset lan-zone",
-	}, func(_ *cobra.Command, keys []string) (admin.SettingsChange, error) {
-		return admin.SettingsChange{Unset: keys}, nil
+	}, func(_ *cobra.Command, keys []string) (adminapi.SettingsChange, error) {
+		return adminapi.SettingsChange{Unset: keys}, nil
 	}))
 	return c
 }
 
-func askSettings(ctx context.Context, client *admin.Client) (admin.Settings, error) {
+func askSettings(ctx context.Context, client *adminapi.Client) (adminapi.Settings, error) {
 	s, err := client.Settings(ctx)
 	if peerhttp.Status(err) == http.StatusNotFound {
 		err = errors.New("that peer runs an older version of Rookery, without settings for the site: upgrade it")
@@ -74,8 +74,8 @@ func askSettings(ctx context.Context, client *admin.Client) (admin.Settings, err
 	return s, err
 }
 
-func settingsToSet(c *cobra.Command, args []string) (admin.SettingsChange, error) {
-	change := admin.SettingsChange{Set: map[string]string{}}
+func settingsToSet(c *cobra.Command, args []string) (adminapi.SettingsChange, error) {
+	change := adminapi.SettingsChange{Set: map[string]string{}}
 	for _, arg := range args {
 		key, value, found := strings.Cut(arg, "=")
 		if !found {
@@ -99,10 +99,10 @@ func settingsToSet(c *cobra.Command, args []string) (admin.SettingsChange, error
 }
 
 // changingSettings completes a verb that sends the change which its arguments say.
-func changingSettings(c *cobra.Command, parse func(*cobra.Command, []string) (admin.SettingsChange, error)) *cobra.Command {
+func changingSettings(c *cobra.Command, parse func(*cobra.Command, []string) (adminapi.SettingsChange, error)) *cobra.Command {
 	detach := c.Flags().BoolP("detach", "d", false, "do not wait for the peers")
 	c.Args = cobra.MinimumNArgs(1)
-	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
+	c.RunE = withClient(func(c *cobra.Command, client *adminapi.Client, args []string) error {
 		change, err := parse(c, args)
 		if err != nil {
 			return err
@@ -128,7 +128,7 @@ func changingSettings(c *cobra.Command, parse func(*cobra.Command, []string) (ad
 }
 
 // notStored tells of the keys that `unset` does not reach.
-func notStored(s admin.Settings, unset []string) (warnings []string) {
+func notStored(s adminapi.Settings, unset []string) (warnings []string) {
 	for _, setting := range s.Settings {
 		switch {
 		case !slices.Contains(unset, setting.Key):
@@ -144,7 +144,7 @@ func notStored(s admin.Settings, unset []string) (warnings []string) {
 }
 
 // awaitSettings returns when no peer is about to apply s. The peer that is asked restarts too.
-func awaitSettings(ctx context.Context, client *admin.Client, s admin.Settings, out io.Writer) error {
+func awaitSettings(ctx context.Context, client *adminapi.Client, s adminapi.Settings, out io.Writer) error {
 	var unanswered error
 	done, progressed, told := map[string]bool{}, time.Now(), time.Time{}
 	busy := map[string]time.Time{} // when a peer was last known to be at it
@@ -185,7 +185,7 @@ func awaitSettings(ctx context.Context, client *admin.Client, s admin.Settings, 
 }
 
 // reportSettings is an error if a peer that runs lacks some of the settings.
-func reportSettings(s admin.Settings, out io.Writer) error {
+func reportSettings(s adminapi.Settings, out io.Writer) error {
 	lacks := func(p adminwire.PeerSettings) bool { return p.State != adminwire.SettingsAway && peerNotes(p) != nil }
 	if !printPeerNotes(out, s) {
 		fmt.Fprintln(out, "All peers have the settings.")
@@ -196,7 +196,7 @@ func reportSettings(s admin.Settings, out io.Writer) error {
 	return nil
 }
 
-func printPeerNotes(out io.Writer, s admin.Settings) (printed bool) {
+func printPeerNotes(out io.Writer, s adminapi.Settings) (printed bool) {
 	for _, p := range s.Peers {
 		for _, note := range peerNotes(p) {
 			fmt.Fprintln(out, cli.Printable(p.Name+" "+note))
@@ -225,7 +225,7 @@ func peerNotes(p adminwire.PeerSettings) (notes []string) {
 }
 
 // settingsApart are rows for the settings that have verbs of their own. Those tell why they cannot be read.
-func settingsApart(ctx context.Context, client *admin.Client) [][3]string {
+func settingsApart(ctx context.Context, client *adminapi.Client) [][3]string {
 	backups, alerts := "unknown", "unknown"
 	if s, err := client.BackupSchedule(ctx); err == nil && (s.Off || s.To == "") {
 		backups = "none"
@@ -245,7 +245,7 @@ func settingsApart(ctx context.Context, client *admin.Client) [][3]string {
 	return [][3]string{{"(backups)", backups, "see `rookery backup schedule`"}, {"(alerts)", alerts, "see `rookery alerts`"}}
 }
 
-func printSettings(out io.Writer, s admin.Settings, all bool, apart [][3]string) error {
+func printSettings(out io.Writer, s adminapi.Settings, all bool, apart [][3]string) error {
 	var rows [][3]string
 	for _, setting := range s.Settings {
 		switch {

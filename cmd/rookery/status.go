@@ -45,7 +45,7 @@ func statusCommand() *cobra.Command {
 	return c
 }
 
-func printStatus(out io.Writer, s admin.Status) error {
+func printStatus(out io.Writer, s adminapi.Status) error {
 	quorum := "yes, the leader is " + s.Leader
 	if other := status.LeftBehind(s); other != "" {
 		quorum = "NO for this peer, which shows what it last knew: ask " + other
@@ -97,12 +97,12 @@ func printStatus(out io.Writer, s admin.Status) error {
 	return nil
 }
 
-func printProblems(out io.Writer, heading string, problems []admin.Problem) {
+func printProblems(out io.Writer, heading string, problems []adminapi.Problem) {
 	if len(problems) > 0 {
 		fmt.Fprintln(out, "\n"+heading)
 	}
 	for i, p := range problems {
-		if p.Cause != "" && slices.ContainsFunc(problems, func(cause admin.Problem) bool { return cause.ID == p.Cause }) {
+		if p.Cause != "" && slices.ContainsFunc(problems, func(cause adminapi.Problem) bool { return cause.ID == p.Cause }) {
 			continue
 		}
 		if i > 0 { // the first story is the first line
@@ -117,9 +117,9 @@ func printProblems(out io.Writer, heading string, problems []admin.Problem) {
 	}
 }
 
-func printProblem(out io.Writer, indent string, p admin.Problem) {
+func printProblem(out io.Writer, indent string, p adminapi.Problem) {
 	mark, when := "!", ""
-	if p.Severity == admin.Remark {
+	if p.Severity == adminapi.Remark {
 		mark = "-"
 	} else if !p.Since.IsZero() {
 		when = fmt.Sprintf(" [%s, since %s]", cli.Printable(p.Severity), p.Since.Local().Format(time.DateTime))
@@ -127,10 +127,10 @@ func printProblem(out io.Writer, indent string, p admin.Problem) {
 	fmt.Fprintf(out, "%s%s %s%s\n%s  %s\n", indent, mark, cli.Printable(p.What), when, indent, cli.Printable(p.Do))
 }
 
-func askStatus(ctx context.Context) (admin.Status, error) {
+func askStatus(ctx context.Context) (adminapi.Status, error) {
 	client, err := dial()
 	if err != nil {
-		return admin.Status{}, err
+		return adminapi.Status{}, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, statusTime, errors.New("no answer within "+statusTime.String()))
 	defer cancel()
@@ -170,8 +170,8 @@ func unknownUnlessChecked(err error) error {
 }
 
 // checked is the outcome of `status --check`.
-func checked(problems []admin.Problem) error {
-	critical := len(slices.DeleteFunc(slices.Clone(problems), func(p admin.Problem) bool { return p.Severity != admin.Critical }))
+func checked(problems []adminapi.Problem) error {
+	critical := len(slices.DeleteFunc(slices.Clone(problems), func(p adminapi.Problem) bool { return p.Severity != adminapi.Critical }))
 	err := fmt.Errorf("problems: %d critical, %d other", critical, len(problems)-critical)
 	switch {
 	case critical > 0:

@@ -11,7 +11,7 @@ import (
 func TestStatusPrintsTextAsText(t *testing.T) {
 	var out strings.Builder
 	said := "probe: \x1b[2J\x1b[H\r\nNothing is wrong.\u009b\u202e\x9b größer"
-	if err := printStatus(&out, admin.Status{Problems: []admin.Problem{{What: said, Do: said}}}); err != nil {
+	if err := printStatus(&out, adminapi.Status{Problems: []adminapi.Problem{{What: said, Do: said}}}); err != nil {
 		t.Fatal(err)
 	}
 	if want := `! probe: \x1b[2J\x1b[H  Nothing is wrong.\u009b\u202e� größer`; !strings.Contains(out.String(), want) || strings.ContainsAny(out.String(), "\x1b\r") {
@@ -20,7 +20,7 @@ func TestStatusPrintsTextAsText(t *testing.T) {
 }
 
 func TestStatusCheck(t *testing.T) {
-	for want, problems := range [][]admin.Problem{nil, {{Severity: admin.Warning}, {}}, {{Severity: admin.Warning}, {Severity: admin.Critical}}} {
+	for want, problems := range [][]adminapi.Problem{nil, {{Severity: adminapi.Warning}, {}}, {{Severity: adminapi.Warning}, {Severity: adminapi.Critical}}} {
 		var got checkError
 		if errors.As(checked(problems), &got); got.code != want {
 			t.Errorf("%+v: exit code %d, want %d", problems, got.code, want)

@@ -6,7 +6,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/delivery"
 )
 
 // The verbs that cmd/delivery has.
@@ -44,5 +43,5 @@ func runDelivery(verb string, args []string) error {
 	if err != nil {
 		return err
 	}
-	return delivery.Exec(slices.Concat([]string{verb}, args), carriedEnv())
+	return execDelivery(slices.Concat([]string{verb}, args), carriedEnv())
 }

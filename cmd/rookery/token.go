@@ -60,11 +60,11 @@ func tokenCreateCommand() *cobra.Command {
 
 func tokenListCommand() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List the tokens, without their secrets", Example: "  rookery token list"}
-	c.RunE = showing(cli.OutputFlag(c), "list tokens", (*admin.Client).Tokens, printTokens)
+	c.RunE = showing(cli.OutputFlag(c), "list tokens", (*adminapi.Client).Tokens, printTokens)
 	return c
 }
 
-func printTokens(out io.Writer, tokens []admin.TokenInfo) error {
+func printTokens(out io.Writer, tokens []adminapi.TokenInfo) error {
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "ID\tAGE\tEXPIRES")
 	for _, t := range tokens {
@@ -81,7 +81,7 @@ func tokenRevokeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke ID", Short: "Make a token useless", Args: cobra.ExactArgs(1),
 		Aliases: []string{"rm", "remove", "delete"}, Example: "  rookery token revoke k3x9ab",
-		RunE: withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
+		RunE: withClient(func(c *cobra.Command, client *adminapi.Client, args []string) error {
 			id := args[0]
 			if token, err := cluster.ParseToken(id); err == nil { // its secret belongs in no URL and no log
 				id = token.ID

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
+	"github.com/rundigitalplatform/rookery/cmd/internal/kubectlargs"
 )
 
 // noCluster makes this a machine without a peer and without a kubeconfig, and returns its empty data directory.
@@ -107,7 +107,7 @@ func checkExamples(t *testing.T, c *cobra.Command) {
 	defer os.Setenv(envPrefix+"CONFIG", os.Getenv(envPrefix+"CONFIG")) // an example may have --config
 	shown := false
 	for _, args := range commandsIn(c.Example) {
-		if at := kubectl.VerbAt(args, ourVerbs(c.Root())); at >= 0 && isKubectls(args[at]) {
+		if at := kubectlargs.VerbAt(args, ourVerbs(c.Root())); at >= 0 && isKubectls(args[at]) {
 			shown = shown || args[at] == c.Name()
 			continue
 		}
@@ -215,12 +215,12 @@ func checkReports(t *testing.T, c *cobra.Command, path []string) {
 }
 
 func isKubectls(verb string) bool {
-	return verb == kubectlVerb || verb == composeVerb || isDeliveryVerb(verb) || slices.Contains(kubectl.Verbs(), verb)
+	return verb == kubectlVerb || verb == composeVerb || isDeliveryVerb(verb) || slices.Contains(kubectlargs.Verbs(), verb)
 }
 
 func TestNoVerbHidesOneOfKubectl(t *testing.T) {
 	for _, verb := range ourVerbs(rootCommand()) {
-		if slices.Contains(kubectl.Verbs(), verb) {
+		if slices.Contains(kubectlargs.Verbs(), verb) {
 			t.Errorf("%s is kubectl's", verb)
 		}
 	}

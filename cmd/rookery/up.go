@@ -24,7 +24,6 @@ import (
 	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/peer/reset"
 	"github.com/rundigitalplatform/rookery/peer/tuning"
-	"github.com/rundigitalplatform/rookery/peer/tuning/idle"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
 
@@ -135,9 +134,9 @@ func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready
 	} else if votes {
 		return upWitness(ctx, cfg, program, log)
 	}
-	memory.Tune()
-	go memory.Tidy(ctx) // it returns only nil
-	idle.Tune(ctx, log)
+	tuning.Collector()
+	go tuning.Tidy(ctx) // it returns only nil
+	tuning.Scheduler(ctx, log)
 	if err := peer.SetUpLibraries(log); err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ a host of ssh's configuration that has its address, else as root at its address.
 
 // upgradedCluster is a fleet.Cluster. It drains by running this program as kubectl.
 type upgradedCluster struct {
-	client  *admin.Client
+	client  *adminapi.Client
 	program string
 }
 
@@ -59,8 +59,8 @@ func (u upgradedCluster) Status(ctx context.Context) (fleet.Status, error) {
 	for _, p := range s.Peers {
 		status.Peers = append(status.Peers, fleet.Peer{
 			Name: p.Name, Address: p.Address, Version: p.Version, State: stateText(p),
-			Alive: p.State == admin.Alive, Self: p.Self, Witness: p.Witness,
-			Leader: p.Role == admin.Leader, Votes: p.Role == admin.Leader || p.Role == admin.Voter,
+			Alive: p.State == adminapi.Alive, Self: p.Self, Witness: p.Witness,
+			Leader: p.Role == adminapi.Leader, Votes: p.Role == adminapi.Leader || p.Role == adminapi.Voter,
 		})
 	}
 	return status, err

@@ -20,19 +20,19 @@ import (
 const sparkWidth = 24
 
 func usageCommand() *cobra.Command {
-	var q admin.UsageQuery
+	var q adminapi.UsageQuery
 	c := &cobra.Command{
 		Use: "usage [nodes|workloads|volumes]", Short: "A day of processor, memory and disk use", Args: cobra.MaximumNArgs(1),
-		ValidArgs: []string{admin.UsageOfNodes, admin.UsageOfWorkloads, admin.UsageOfVolumes},
+		ValidArgs: []string{adminapi.UsageOfNodes, adminapi.UsageOfWorkloads, adminapi.UsageOfVolumes},
 		Long: `Shows what nodes, workloads and claims use now, and their mean, peak and course over the last day.
 A workload is the sum of its pods on all peers. Each peer takes a sample a minute and keeps them in
 memory. One other peer mirrors them: they are lost if both daemons restart.`,
 		Example: "  rookery usage\n  rookery usage workloads -n shop --since 6h",
 	}
 	output, namespaces := cli.OutputFlag(c).WithJSONFlag(c), cli.NamespaceFilter(c)
-	c.Flags().Var(cli.Duration(&q.Since, admin.UsageKept), "since", "how far back, such as 6h")
+	c.Flags().Var(cli.Duration(&q.Since, adminapi.UsageKept), "since", "how far back, such as 6h")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if q.Since < time.Minute || q.Since > admin.UsageKept {
+		if q.Since < time.Minute || q.Since > adminapi.UsageKept {
 			return fmt.Errorf("--since %s: it has to be from 1m to 24h, for which usage is kept", shortDuration(q.Since))
 		}
 		if q.Namespace = namespaces.Only(); len(args) > 0 {
@@ -57,16 +57,16 @@ memory. One other peer mirrors them: they are lost if both daemons restart.`,
 	return c
 }
 
-func printSilent(out io.Writer, all []admin.Silent) {
+func printSilent(out io.Writer, all []adminapi.Silent) {
 	for _, s := range all {
 		fmt.Fprintln(out, cli.Printable("The part of "+s.Peer+" may be missing: "+s.Why))
 	}
 }
 
-func printUsage(out io.Writer, u admin.Usage, q admin.UsageQuery) error {
+func printUsage(out io.Writer, u adminapi.Usage, q adminapi.UsageQuery) error {
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	course := "LAST " + strings.ToUpper(shortDuration(q.Since))
-	table := func(of, header string, all []admin.Series, rows func(admin.Series)) {
+	table := func(of, header string, all []adminapi.Series, rows func(adminapi.Series)) {
 		switch {
 		case q.Of != "" && q.Of != of:
 		case len(all) == 0:
@@ -77,21 +77,21 @@ func printUsage(out io.Writer, u admin.Usage, q admin.UsageQuery) error {
 				rows(s)
 			}
 		}
-		if q.Of == "" && of != admin.UsageOfVolumes {
+		if q.Of == "" && of != adminapi.UsageOfVolumes {
 			fmt.Fprintln(w)
 		}
 	}
-	table(admin.UsageOfNodes, "NODE", u.Nodes, func(s admin.Series) { printSeries(w, cli.Printable(s.Name), s) })
-	table(admin.UsageOfWorkloads, "NAMESPACE\tWORKLOAD", u.Workloads, func(s admin.Series) {
+	table(adminapi.UsageOfNodes, "NODE", u.Nodes, func(s adminapi.Series) { printSeries(w, cli.Printable(s.Name), s) })
+	table(adminapi.UsageOfWorkloads, "NAMESPACE\tWORKLOAD", u.Workloads, func(s adminapi.Series) {
 		printSeries(w, cli.Printable(s.Namespace)+"\t"+cli.Printable(strings.ToLower(s.Kind)+"/"+s.Name), s)
 	})
-	table(admin.UsageOfVolumes, "NAMESPACE\tCLAIM", u.Volumes, func(s admin.Series) { printSeries(w, cli.Printable(s.Namespace)+"\t"+cli.Printable(s.Name), s) })
+	table(adminapi.UsageOfVolumes, "NAMESPACE\tCLAIM", u.Volumes, func(s adminapi.Series) { printSeries(w, cli.Printable(s.Namespace)+"\t"+cli.Printable(s.Name), s) })
 	return w.Flush()
 }
 
 // printSeries prints a row for each metric, the first with the columns that name the series.
-func printSeries(w io.Writer, name string, s admin.Series) {
-	row := func(what string, m *admin.Metric, format func(float32) string) {
+func printSeries(w io.Writer, name string, s adminapi.Series) {
+	row := func(what string, m *adminapi.Metric, format func(float32) string) {
 		if m == nil {
 			return
 		}

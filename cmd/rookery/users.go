@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
@@ -27,7 +27,7 @@ func usersCommand() *cobra.Command {
 	}
 	output := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		var all []accountwire.User
+		var all []adminwire.User
 		if err := callUsers(c, http.MethodGet, "", nil, &all); err != nil {
 			return fmt.Errorf("list users: %w", err)
 		}
@@ -40,7 +40,7 @@ func usersCommand() *cobra.Command {
 	return c
 }
 
-func printUsers(out io.Writer, all []accountwire.User) error {
+func printUsers(out io.Writer, all []adminwire.User) error {
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "NAME\tAGE\tROLES")
 	for _, u := range all {
@@ -60,7 +60,7 @@ func usersAddCommand() *cobra.Command {
 	}
 	role, password, query := roleFlags(c), passwordFlag(c), unconfinedFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		u := accountwire.NewUser{Name: args[0], Role: *role}
+		u := adminwire.NewUser{Name: args[0], Role: *role}
 		if u.Password, err = password(); err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func usersPasswordCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return changeUser(c, http.MethodPut, "/"+url.PathEscape(args[0])+"/password", accountwire.NewPassword{Password: typed},
+		return changeUser(c, http.MethodPut, "/"+url.PathEscape(args[0])+"/password", adminwire.NewPassword{Password: typed},
 			"user "+args[0]+" has a new password, and is signed out")
 	}
 	return c
@@ -117,12 +117,12 @@ func callUsers(c *cobra.Command, method, path string, body, into any) error {
 	if err != nil {
 		return err
 	}
-	return peerhttp.At(client.Base, client.HTTP).Call(c.Context(), method, accountwire.UsersPath+path, body, into)
+	return peerhttp.At(client.Base, client.HTTP).Call(c.Context(), method, adminwire.UsersPath+path, body, into)
 }
 
 // changeUser sends a request, and prints done if it succeeds.
 func changeUser(c *cobra.Command, method, path string, body any, done string) error {
-	var changed accountwire.Changed
+	var changed adminwire.UserChange
 	err := callUsers(c, method, path, body, &changed)
 	if refusal, is := errors.AsType[*peerhttp.Refusal](err); is && refusal.Code == http.StatusPreconditionRequired {
 		return fmt.Errorf("%s; or accept it with --unconfined", cli.Printable(refusal.Error()))
@@ -136,8 +136,8 @@ func changeUser(c *cobra.Command, method, path string, body any, done string) er
 	return err
 }
 
-func roleFlags(c *cobra.Command) *accountwire.Role {
-	var role accountwire.Role
+func roleFlags(c *cobra.Command) *adminwire.Role {
+	var role adminwire.Role
 	c.Flags().StringVar(&role.Name, "role", "", "view, operator, edit, admin, cluster-admin or another ClusterRole (required)")
 	c.Flags().StringVarP(&role.Namespace, "namespace", "n", "", "where the role applies (default: the whole cluster)")
 	c.PreRunE = func(*cobra.Command, []string) error {
@@ -155,7 +155,7 @@ func unconfinedFlag(c *cobra.Command) func() string {
 		"baseline. If its workloads need the machine, nothing is changed without --unconfined. In the whole cluster, " +
 		"such a role always needs --unconfined."
 	on := c.Flags().Bool("unconfined", false, "do not confine the namespace: the user can become root on every machine")
-	return func() string { return fmt.Sprintf("?%s=%t", accountwire.Unconfined, *on) }
+	return func() string { return fmt.Sprintf("?%s=%t", adminwire.Unconfined, *on) }
 }
 
 // passwordFlag returns what reads a new password: from the flag's file, or twice from the terminal.

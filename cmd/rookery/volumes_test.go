@@ -16,11 +16,11 @@ func TestPrintVolumes(t *testing.T) {
 	now := time.Unix(1000, 0)
 	before := now.Add(-7 * time.Second)
 	var out strings.Builder
-	err := printVolumes(&out, []admin.Volume{
-		{Name: "pvc-1", Claim: "shop/db", Kind: "replicated", Bytes: 5 << 30, Peer: "h1", Copies: []admin.VolumeCopy{{Peer: "h2", At: &before}, {Peer: "h3"}}},
+	err := printVolumes(&out, []adminapi.Volume{
+		{Name: "pvc-1", Claim: "shop/db", Kind: "replicated", Bytes: 5 << 30, Peer: "h1", Copies: []adminapi.VolumeCopy{{Peer: "h2", At: &before}, {Peer: "h3"}}},
 		{Name: "pvc-2", Kind: "local", Bytes: 100 << 20, Peer: "h2"},
-		{Name: "pvc-3", Kind: "replicated", Bytes: 1 << 30, Peer: "h2", Copies: []admin.VolumeCopy{{Peer: "h4", At: &before, Away: true}}},
-		{Name: "pvc-4", Kind: "replicated", Bytes: 1 << 30, Peer: "h1", Copies: []admin.VolumeCopy{{Peer: "h2", At: &before}, {Peer: "h3"}},
+		{Name: "pvc-3", Kind: "replicated", Bytes: 1 << 30, Peer: "h2", Copies: []adminapi.VolumeCopy{{Peer: "h4", At: &before, Away: true}}},
+		{Name: "pvc-4", Kind: "replicated", Bytes: 1 << 30, Peer: "h1", Copies: []adminapi.VolumeCopy{{Peer: "h2", At: &before}, {Peer: "h3"}},
 			Transfers: []inventory.Transfer{{Peer: "h2", Sent: 1}, {Peer: "h3", Sent: 1 << 20, Total: 5 << 20}}},
 	}, nil, now)
 	want := `CLAIM     VOLUME   KIND         SIZE    PEER   COPIES

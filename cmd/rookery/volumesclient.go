@@ -28,7 +28,7 @@ and ~/.aws/credentials.`
 
 // volumeClient is both APIs of a cluster, which the verbs of backups and volumes need together.
 type volumeClient struct {
-	*admin.Client
+	*adminapi.Client
 	api kubernetes.Interface
 }
 

@@ -70,7 +70,7 @@ Pods keep running. The archive has the files as they were at one moment, or the 
 }
 
 // usedBy is how many bytes a PersistentVolume takes, to estimate the time left; 0: that is not known.
-func usedBy(ctx context.Context, client *admin.Client, volume string) int64 {
+func usedBy(ctx context.Context, client *adminapi.Client, volume string) int64 {
 	all, err := client.Volumes(ctx)
 	if err != nil {
 		return 0 // the export does not depend on it

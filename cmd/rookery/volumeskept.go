@@ -48,8 +48,8 @@ The volume has all of it that was synced.`,
 }
 
 // listKept returns the kept data, and warns of the peers that did not say what they keep.
-func listKept(c *cobra.Command, namespace string) ([]admin.Kept, error) {
-	var data admin.KeptData
+func listKept(c *cobra.Command, namespace string) ([]adminapi.Kept, error) {
+	var data adminapi.KeptData
 	if err := listAllOrOwn(c, "kept", namespace, &data); err != nil {
 		return nil, fmt.Errorf("list kept data: %w", err)
 	}
@@ -57,17 +57,17 @@ func listKept(c *cobra.Command, namespace string) ([]admin.Kept, error) {
 	return data.Items, nil
 }
 
-func tellUnasked(c *cobra.Command, data admin.KeptData) {
+func tellUnasked(c *cobra.Command, data adminapi.KeptData) {
 	for _, peer := range slices.Sorted(maps.Keys(data.Unasked)) {
 		fmt.Fprintf(c.ErrOrStderr(), "The kept data on %s cannot be listed, and may be newer: %s.\n", peer, data.Unasked[peer])
 	}
 }
 
-func keptIn(namespaces *cli.Namespaces, all []admin.Kept) []admin.Kept {
-	return slices.DeleteFunc(all, func(k admin.Kept) bool { return !hasClaim(namespaces, k.Claim) })
+func keptIn(namespaces *cli.Namespaces, all []adminapi.Kept) []adminapi.Kept {
+	return slices.DeleteFunc(all, func(k adminapi.Kept) bool { return !hasClaim(namespaces, k.Claim) })
 }
 
-func printKept(out io.Writer, items []admin.Kept) error {
+func printKept(out io.Writer, items []adminapi.Kept) error {
 	if len(items) == 0 {
 		_, err := fmt.Fprintln(out, "No data is kept.")
 		return err
@@ -88,16 +88,16 @@ func printKept(out io.Writer, items []admin.Kept) error {
 	return w.Flush()
 }
 
-func keptOwner(k admin.Kept) string { return cli.Printable(k.Owner()) }
+func keptOwner(k adminapi.Kept) string { return cli.Printable(k.Owner()) }
 
 func volumesDiscardCommand() *cobra.Command {
 	var yes bool
 	c := &cobra.Command{Use: "discard ID", Short: "Delete kept data for good", Args: cobra.ExactArgs(1),
 		Long:    `Deletes data that "rookery volumes kept" lists, on all peers that live. It shows the data, and asks.`,
 		Example: `  rookery volumes discard 3f9a1c07be`,
-		RunE: withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
+		RunE: withClient(func(c *cobra.Command, client *adminapi.Client, args []string) error {
 			args[0] = strings.TrimPrefix(args[0], restorepoint.Kept+"/")
-			var data admin.KeptData // only administrators may discard, so others get their refusal here
+			var data adminapi.KeptData // only administrators may discard, so others get their refusal here
 			if err := callPeer(c.Context(), http.MethodGet, "kept", nil, &data); err != nil {
 				return fmt.Errorf("delete kept data: %w", err)
 			}

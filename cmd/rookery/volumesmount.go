@@ -24,7 +24,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/embedded"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
 	"github.com/rundigitalplatform/rookery/volume/mounts/mountwire"
 )
@@ -68,7 +68,7 @@ File locks hold between the mount and the pods. SQLite in WAL mode can only read
 			return err
 		}
 		job.Source, job.Shown = namespace+"/"+name, shownKey(namespace+"/"+name)
-		job.Route = admin.Prefix + "mounts/" + url.PathEscape(namespace) + "/" + url.PathEscape(name)
+		job.Route = adminapi.Prefix + "mounts/" + url.PathEscape(namespace) + "/" + url.PathEscape(name)
 		if snapshot {
 			job.Route, job.ReadOnly = job.Route+"?snapshot", true
 		} else if job.ReadOnly {
@@ -148,7 +148,7 @@ func mountAccess(ctx context.Context, client volumeClient, job *mountwire.Job) e
 
 // runMount returns when the volume is mounted; in the foreground, when it is unmounted again.
 func runMount(ctx context.Context, job mountwire.Job, out io.Writer) error {
-	program, err := mount.Path()
+	program, err := embedded.Mount.Unpack()
 	if err != nil {
 		return err
 	}

@@ -185,7 +185,7 @@ func (f *restoreFlags) qualifyClaims(id string) error {
 	if f.claim == "" {
 		return nil
 	}
-	var data admin.KeptData
+	var data adminapi.KeptData
 	if err := callPeer(c.Context(), http.MethodGet, "kept", nil, &data); err != nil {
 		return err
 	}

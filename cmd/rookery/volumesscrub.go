@@ -19,7 +19,7 @@ func volumesScrubCommand() *cobra.Command {
 			`The peers go on if it is interrupted. They do the same by themselves once a week, slowly.`,
 		Example: `  rookery volumes scrub`}
 	output := cli.OutputFlag(c)
-	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
+	c.RunE = withClient(func(c *cobra.Command, client *adminapi.Client, _ []string) error {
 		all, err := client.Scrub(c.Context())
 		if err != nil {
 			return fmt.Errorf("scrub volumes: %w", err)

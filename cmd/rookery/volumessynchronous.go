@@ -82,7 +82,7 @@ copy. Without a mode it shows the state.
 type synchronySwitch struct {
 	api              kubernetes.Interface
 	list             func(ctx context.Context, namespace string) ([]inventory.Volume, error)
-	status           func(context.Context) (admin.Status, error)
+	status           func(context.Context) (adminapi.Status, error)
 	namespace, claim string
 	out              io.Writer
 }
@@ -148,7 +148,7 @@ func (s synchronySwitch) set(ctx context.Context, v inventory.Volume, wanted lif
 func (s synchronySwitch) sayFolders(ctx context.Context, peer string, said map[string]bool) {
 	status, _ := s.status(ctx) // the wait goes on without it, as for a user who may not ask
 	for _, p := range status.Problems {
-		if strings.HasPrefix(p.ID, admin.PeerID(peer, "folder/"+s.namespace+"/")) && !said[p.What] {
+		if strings.HasPrefix(p.ID, adminapi.PeerID(peer, "folder/"+s.namespace+"/")) && !said[p.What] {
 			said[p.What] = true
 			printProblem(s.out, "", p)
 		}

@@ -73,8 +73,8 @@ func TestSwitchSynchrony(t *testing.T) {
 					defer func() { states = states[min(1, len(states)-1):] }()
 					return []inventory.Volume{volumeThatIs(states[0])}, nil
 				}
-				s.status = func(context.Context) (admin.Status, error) {
-					return admin.Status{Problems: []admin.Problem{
+				s.status = func(context.Context) (adminapi.Status, error) {
+					return adminapi.Status{Problems: []adminapi.Problem{
 						{ID: "peer/h1/folder/" + map[bool]string{true: "shop", false: "shopping"}[states[0] == " held"] + "/log/bind", What: "vim has it"},
 					}}, nil
 				}

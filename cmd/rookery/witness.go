@@ -2,14 +2,16 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
+	"os"
 
 	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
-	small "github.com/rundigitalplatform/rookery/cmd/rookery/witness"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/embedded"
 	"github.com/rundigitalplatform/rookery/peer/witness"
 )
 
@@ -50,7 +52,21 @@ func upWitness(ctx context.Context, cfg config, program *selfupdate.Program, log
 		return err
 	}
 	unlock() // for what this process is next
-	return small.Run(ctx, witness.Config{Version: version, DataDir: cfg.DataDir, Address: addr, Chosen: cfg.AdvertiseAddress != "",
+	return runWitness(ctx, witness.Config{Version: version, DataDir: cfg.DataDir, Address: addr, Chosen: cfg.AdvertiseAddress != "",
 		Port: cfg.Port, GossipPort: cfg.GossipPort, Seeds: cfg.seeds(), LogLevel: level,
 		Program: program.Path, Args: program.Args}, log)
+}
+
+// runWitness replaces this process by the small witness. If rookery was built without it, rookery itself votes until
+// ctx ends.
+func runWitness(ctx context.Context, cfg witness.Config, log *slog.Logger) error {
+	if !embedded.Witness.Carried() {
+		log.Warn("this rookery was built without its small witness and takes more memory; build with `make build`")
+		return daemon.Vote(ctx, cfg, log)
+	}
+	text, err := json.Marshal(cfg)
+	if err != nil {
+		return err
+	}
+	return embedded.Witness.ExecFromCache([]string{"rookery-witness", string(text)}, os.Environ())
 }

@@ -15,14 +15,13 @@ mkdir -p "$out" "$doc"
 export GOARCH=$arch GOARM=7 GOARM64=v8.0 GOAMD64=v1
 # These are in the program, and those of this machine's architecture must stay where they are.
 replace='' programs=(./cmd/rookery ./configs/samples/hello)
-for carrier in kubectl delivery witness trial guard wireguard internal/dockersocket internal/filetools internal/mount internal/passkey; do
-  program=${carrier#internal/}
+for program in kubectl delivery witness trial guard wireguard dockersocket filetools mount passkey; do
   flags='-s -w' source=./cmd/$program
   case $program in kubectl | delivery) flags=$stamp ;; esac
   go build -ldflags "$flags" -o "$stage/$program" "$source"
   zstd -q -12 "$stage/$program"
   programs+=("$source")
-  replace+="${replace:+, }\"$PWD/cmd/rookery/$carrier/$program.zst\": \"$stage/$program.zst\""
+  replace+="${replace:+, }\"$PWD/cmd/rookery/embedded/programs/$program.zst\": \"$stage/$program.zst\""
 done
 echo "{\"Replace\": {$replace}}" >"$stage/overlay.json"
 go build -overlay "$stage/overlay.json" -ldflags "$stamp" -o "$stage/rookery" ./cmd/rookery

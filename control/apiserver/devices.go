@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/authentication/user"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/control/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/control/apiserver/signout"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -30,7 +30,7 @@ const (
 
 // device is a session in the store.
 type device struct {
-	accountwire.Device
+	adminwire.Device
 	Session string `json:"session"`
 }
 
@@ -63,7 +63,7 @@ func (s *Server) addDevice(r *http.Request, name, session string, until time.Tim
 	if own := slices.DeleteFunc(live, func(d device) bool { return d.User != name }); len(own) >= mostDevices {
 		return fmt.Errorf("%s has %d devices already: sign some out", name, len(own))
 	}
-	d := device{Session: session, Device: accountwire.Device{
+	d := device{Session: session, Device: adminwire.Device{
 		ID: strings.ToLower(rand.Text()[:10]), User: name, Browser: browserOf(r.UserAgent()),
 		Address: addressOf(r).String(), SignedIn: time.Now().UTC(), Expires: until.UTC(),
 	}}
@@ -86,10 +86,10 @@ func (s *Server) answerDevices(r *http.Request, u user.Info) (any, error) {
 	if !s.IsAdmin(r.Context(), u) {
 		live = slices.DeleteFunc(live, func(d device) bool { return d.User != u.GetName() })
 	}
-	switch id, one := strings.CutPrefix(r.URL.Path, accountwire.DevicesPath+"/"); {
+	switch id, one := strings.CutPrefix(r.URL.Path, adminwire.DevicesPath+"/"); {
 	case r.Method == http.MethodGet && !one:
 		shown, _ := authentication.SessionOf(u)
-		listed := []accountwire.Device{}
+		listed := []adminwire.Device{}
 		for _, d := range live {
 			d.Current = d.Session == shown.ID
 			listed = append(listed, d.Device)

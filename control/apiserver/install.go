@@ -22,7 +22,6 @@ import (
 	"k8s.io/kubernetes/pkg/api/legacyscheme"
 
 	"github.com/rundigitalplatform/rookery/control/apiserver/aggregation"
-	"github.com/rundigitalplatform/rookery/control/apiserver/groups"
 )
 
 // watchTimeout is the shortest life of a watch that names none; upstream's half hour.
@@ -48,12 +47,12 @@ type installer struct {
 }
 
 // listed are the parts of the list of groups, those of which versions are preferred first.
-type listed struct{ builtIn, defined, extended *groups.Part }
+type listed struct{ builtIn, defined, extended *groupSource }
 
 func newInstaller(codecs serializer.CodecFactory) *installer {
 	address := discovery.DefaultAddresses{}
 	roots := discovery.NewRootAPIsHandler(address, codecs)
-	list := groups.New(roots)
+	list := newGroupList(roots)
 	return &installer{
 		codecs: codecs, router: &router{codecs: codecs},
 		core: aggregated.NewResourceManager("api"), named: aggregated.NewResourceManager("apis"),

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
@@ -30,7 +30,7 @@ func TestNoOrderIsStoredThatAnOldPeerMayGet(t *testing.T) {
 			t.Fatal(err)
 		}
 		var code int
-		refusal := core.RESTClient().Post().AbsPath(orderwire.Path("default", name, podoptions.VerbStop)).
+		refusal := core.RESTClient().Post().AbsPath(dockerwire.OrderPath("default", name, podoptions.VerbStop)).
 			Body([]byte("{}")).Do(ctx).StatusCode(&code).Error()
 		pod, err := core.Pods("default").Get(ctx, name, metav1.GetOptions{})
 		if err != nil {

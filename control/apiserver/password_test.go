@@ -13,7 +13,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -56,9 +56,9 @@ func (p *peer) link(t *testing.T) (link apiserver.SessionToken) {
 	return link
 }
 
-func (b tab) devices(token string) (all []accountwire.Device) {
+func (b tab) devices(token string) (all []adminwire.Device) {
 	b.t.Helper()
-	if err := json.NewDecoder(b.open(http.MethodGet, accountwire.DevicesPath, token).Body).Decode(&all); err != nil {
+	if err := json.NewDecoder(b.open(http.MethodGet, adminwire.DevicesPath, token).Body).Decode(&all); err != nil {
 		b.t.Fatal(err)
 	}
 	return all
@@ -80,12 +80,12 @@ func TestDevices(t *testing.T) {
 	if len(own) != 1 || !own[0].Current || own[0].User != "local:bob" || own[0].Browser != "Chrome on Android" {
 		t.Fatalf("bob's devices: %+v", own)
 	}
-	there.open(http.MethodDelete, accountwire.DevicesPath+"/"+own[0].ID, ann)
+	there.open(http.MethodDelete, adminwire.DevicesPath+"/"+own[0].ID, ann)
 	here.session(http.MethodGet, bob, http.StatusUnauthorized, nil)
 
 	left := there.devices(ann)
 	bob = p.signIn(t, "bob", 30*24)
-	if got := there.open(http.MethodDelete, accountwire.DevicesPath+"/"+left[0].ID, bob); len(left) != 1 || got.StatusCode != 404 {
+	if got := there.open(http.MethodDelete, adminwire.DevicesPath+"/"+left[0].ID, bob); len(left) != 1 || got.StatusCode != 404 {
 		t.Errorf("bob revokes of %+v: %s", left, got.Status)
 	}
 

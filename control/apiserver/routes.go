@@ -12,7 +12,6 @@ import (
 	"k8s.io/component-base/metrics/prometheus/slis"
 
 	"github.com/rundigitalplatform/rookery/control/apiserver/authentication"
-	"github.com/rundigitalplatform/rookery/control/apiserver/inspection"
 	"github.com/rundigitalplatform/rookery/control/apiserver/openapi"
 	"github.com/rundigitalplatform/rookery/control/apiserver/orders"
 )
@@ -31,7 +30,7 @@ func (s *Server) routes(api http.Handler, described ...openapi.Source) (http.Han
 		mux.Handle(path, h)
 	}
 	orders.Server{Client: s.client, Agent: s.askAgent, Fail: s.fail}.Register(mux)
-	inspection.Server{Client: s.client, Agent: s.openAgent, IsAdmin: s.IsAdmin, Fail: s.fail}.Register(mux)
+	inspection{Client: s.client, Agent: s.openAgent, IsAdmin: s.IsAdmin, Fail: s.fail}.Register(mux)
 	docs := s.extensions.Documents(openapi.Handler(described...))
 	mux.Handle("/openapi/", docs)
 	s.installHealth(mux)

@@ -19,7 +19,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/control/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/control/apiserver/links"
 )
@@ -46,7 +46,7 @@ type SessionToken struct {
 func (s *Server) withSessions(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch at := r.URL.Path; {
-		case at == SessionPath, at == accountwire.DevicesPath, path.Dir(at) == accountwire.DevicesPath:
+		case at == SessionPath, at == adminwire.DevicesPath, path.Dir(at) == adminwire.DevicesPath:
 		case at == passkeysPath, path.Dir(at) == passkeysPath:
 		case at == SignInPath, at == signInAnswerPath, at == passwordPath:
 			s.signIn(w, r)

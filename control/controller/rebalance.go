@@ -16,8 +16,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/api/localfiles"
-	"github.com/rundigitalplatform/rookery/control/controller/driver"
 	"github.com/rundigitalplatform/rookery/control/rebalance"
+	"github.com/rundigitalplatform/rookery/control/rebalance/driver"
 	"github.com/rundigitalplatform/rookery/node/placement/successor"
 	"github.com/rundigitalplatform/rookery/volume/operation"
 )

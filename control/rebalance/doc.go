@@ -4,6 +4,6 @@
 // that it begins by itself and those that `rookery rebalance` asks for. What another leader needs to go on is in one
 // ConfigMap ([State]). docs/design/rebalance.md has the protocol.
 //
-// Nothing here does I/O or reads a clock. Package control/controller/driver does the writes, package scheduler
+// Nothing here does I/O or reads a clock. Package control/rebalance/driver does the writes, package scheduler
 // follows [Move.Steers], and cmd shows plans.
 package rebalance

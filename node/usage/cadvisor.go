@@ -1,12 +1,10 @@
 package usage
 
-import "github.com/rundigitalplatform/rookery/node/usage/exposition"
-
 // cadvisor is what dashboards read of a kubelet's /metrics/cadvisor, with the names and
 // labels of cAdvisor: the machine has the id "/" and no other label, a pod's network that of
 // its sandbox and no container.
-func (s *Sample) cadvisor() *exposition.Text {
-	t := &exposition.Text{}
+func (s *Sample) cadvisor() *Exposition {
+	t := &Exposition{}
 	// machine has its value too, of what is known of it.
 	containers := func(name, help, kind string, of func(Container) float64, machine ...float64) {
 		t.Metric(name, help, kind, func(add func(float64, ...string)) {

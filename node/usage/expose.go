@@ -1,10 +1,8 @@
 package usage
 
-import "github.com/rundigitalplatform/rookery/node/usage/exposition"
-
 // resources is what a kubelet's /metrics/resource has.
-func (s *Sample) resources() *exposition.Text {
-	t := &exposition.Text{}
+func (s *Sample) resources() *Exposition {
+	t := &Exposition{}
 	containers := func(name, help, kind string, of func(Container) float64) {
 		t.Metric(name, help, kind, func(add func(float64, ...string)) {
 			for _, p := range s.Pods {

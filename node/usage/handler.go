@@ -6,8 +6,6 @@ import (
 	"net/http"
 
 	metrics "k8s.io/metrics/pkg/apis/metrics/v1beta1"
-
-	"github.com/rundigitalplatform/rookery/node/usage/exposition"
 )
 
 // Handler serves /usage/node, a NodeMetrics, and /usage/pods, a PodMetricsList, both
@@ -50,7 +48,7 @@ func Handler(s *Sampler, name string, log *slog.Logger) http.Handler {
 			log.Debug("send usage", "err", err) // who asked is gone
 		}
 	})
-	expose := func(path string, as func(*Sample) *exposition.Text) {
+	expose := func(path string, as func(*Sample) *Exposition) {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			sample, err := s.take(r.Context())
 			if err != nil {

@@ -41,12 +41,12 @@ type Config struct {
 	Roster  Roster
 	Console func() string // the address of this peer's
 	// Problems are those of the site; known is false until it was looked at.
-	Problems func() (all []admin.Problem, known bool)
+	Problems func() (all []adminapi.Problem, known bool)
 	// Sources are what the site follows, for the heartbeat.
 	Sources func() ([]*delivery.Source, error)
 	Leader  func() string // "": there is none
 	Alive   func(peer string) bool
-	Admin   func(peer string) (*admin.Client, error)
+	Admin   func(peer string) (*adminapi.Client, error)
 	Log     *slog.Logger
 }
 
@@ -94,7 +94,7 @@ func (a *Alerts) quorumElsewhere(ctx context.Context) bool {
 	defer cancel()
 	var found atomic.Bool
 	var asking sync.WaitGroup
-	leads := func(p admin.PeerInfo) bool { return p.Role == admin.Leader && p.State == admin.Alive }
+	leads := func(p adminapi.PeerInfo) bool { return p.Role == adminapi.Leader && p.State == adminapi.Alive }
 	for _, name := range a.cfg.Roster.Known() {
 		client, err := a.cfg.Admin(name)
 		if err != nil {
@@ -116,9 +116,9 @@ func (a *Alerts) quorumElsewhere(ctx context.Context) bool {
 }
 
 // Problems are what is wrong with alerts on this peer, from memory.
-func (a *Alerts) Problems() (all []admin.Problem) {
+func (a *Alerts) Problems() (all []adminapi.Problem) {
 	for _, t := range a.Troubles() {
-		all = append(all, admin.Problem{ID: t.ID, Severity: t.Severity, What: t.What, Do: t.Do, Patience: troublePatience})
+		all = append(all, adminapi.Problem{ID: t.ID, Severity: t.Severity, What: t.What, Do: t.Do, Patience: troublePatience})
 	}
 	return all
 }

@@ -22,22 +22,22 @@ func (site) Oldest() string   { return "h1" }
 
 func (s site) RoundTrip(*http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
-	err := json.NewEncoder(w).Encode([]admin.PeerInfo{{Name: "h3", Role: admin.Leader, State: s.leader}})
+	err := json.NewEncoder(w).Encode([]adminapi.PeerInfo{{Name: "h3", Role: adminapi.Leader, State: s.leader}})
 	return w.Result(), err
 }
 
-func newAlerts(t *testing.T, s site, problems ...admin.Problem) *Alerts {
+func newAlerts(t *testing.T, s site, problems ...adminapi.Problem) *Alerts {
 	return New(Config{
 		Self: "h1", File: filepath.Join(t.TempDir(), "alerts.json"), Roster: s, Log: slog.New(slog.DiscardHandler),
-		Problems: func() ([]admin.Problem, bool) { return problems, true },
-		Admin: func(peer string) (*admin.Client, error) {
-			return &admin.Client{Base: "https://" + peer, HTTP: &http.Client{Transport: s}}, nil
+		Problems: func() ([]adminapi.Problem, bool) { return problems, true },
+		Admin: func(peer string) (*adminapi.Client, error) {
+			return &adminapi.Client{Base: "https://" + peer, HTTP: &http.Client{Transport: s}}, nil
 		},
 	})
 }
 
 func TestQuorumElsewhereNeedsALivingLeader(t *testing.T) {
-	for state, want := range map[string]bool{admin.Alive: true, admin.Dead: false} {
+	for state, want := range map[string]bool{adminapi.Alive: true, adminapi.Dead: false} {
 		synctest.Test(t, func(t *testing.T) {
 			if got := newAlerts(t, site{state}).quorumElsewhere(t.Context()); got != want {
 				t.Errorf("with a leader that is %s: %v", state, got)
@@ -47,7 +47,7 @@ func TestQuorumElsewhereNeedsALivingLeader(t *testing.T) {
 }
 
 func TestProblemsLeaveTheSiteWithoutSecrets(t *testing.T) {
-	problem := admin.Problem{ID: "pod/db", What: "it ended with: no connection to postgres://shop:hunter2@db/shop"}
+	problem := adminapi.Problem{ID: "pod/db", What: "it ended with: no connection to postgres://shop:hunter2@db/shop"}
 	got, _ := newAlerts(t, site{}, problem).redacted()
 	if len(got) != 1 || strings.Contains(got[0].What, "hunter2") || !strings.HasPrefix(got[0].What, "it ended with") {
 		t.Errorf("%+v", got)

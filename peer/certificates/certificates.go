@@ -23,7 +23,6 @@ import (
 	"github.com/rundigitalplatform/rookery/network/ingress/lanca"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
 	"github.com/rundigitalplatform/rookery/raftstore"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
 )
 
 // lanCAKey is the store's key of the Secret with the LAN's CA.
@@ -97,7 +96,7 @@ type withSecrets func(context.Context, corev1client.SecretInterface) error
 // keep calls apply when one of the store's keys or the cluster's CA changes, and again while it fails.
 func (k *Keeper) keep(ctx context.Context, keys []string, last *atomic.Pointer[error], apply withSecrets) error {
 	defer last.Store(nil)
-	return wake.On(ctx, k.cfg.Store, keys, func(ctx context.Context, changed <-chan struct{}) error {
+	return raftstore.OnChange(ctx, k.cfg.Store, keys, func(ctx context.Context, changed <-chan struct{}) error {
 		var retry <-chan time.Time
 		for pause, rotated := time.Duration(0), k.cfg.Identity.AuthoritiesChanged(); ; {
 			select {
@@ -123,12 +122,12 @@ func (k *Keeper) keep(ctx context.Context, keys []string, last *atomic.Pointer[e
 func (k *Keeper) Leftover(err error) { k.leftover.Store(&err) }
 
 // Problems are what is wrong on this peer, from memory.
-func (k *Keeper) Problems() (all []admin.Problem) {
+func (k *Keeper) Problems() (all []adminapi.Problem) {
 	self, leader := k.cfg.Identity.Name(), k.cfg.Leader()
 	failed := func(part, what, do string, err *error) {
 		if err != nil && *err != nil {
-			problem := admin.OnPeer(self, part, admin.Warning, what+": "+(*err).Error(), do)
-			problem.Early = admin.Hidden
+			problem := adminapi.OnPeer(self, part, adminapi.Warning, what+": "+(*err).Error(), do)
+			problem.Early = adminapi.Hidden
 			all = append(all, problem)
 		}
 	}
@@ -142,7 +141,7 @@ func (k *Keeper) Problems() (all []admin.Problem) {
 		return all
 	}
 	if leader != "" { // else no write works, and that is told
-		do := "it is retried automatically; if this lasts, " + admin.ReadLog(self)
+		do := "it is retried automatically; if this lasts, " + adminapi.ReadLog(self)
 		failed("lan-ca/read", "the Secret of the LAN's CA cannot be read", do, k.unread.Load())
 		failed("lan-ca/write", "the CA of the LAN cannot be updated with the peers' addresses", do, k.untended.Load())
 	}
@@ -151,8 +150,8 @@ func (k *Keeper) Problems() (all []admin.Problem) {
 			new(fmt.Errorf("its lan-zone is %s, and the CA of the LAN is for %s", k.cfg.Zone, status.Scope)))
 	}
 	if status.Grown && leader == self {
-		all = append(all, admin.Problem{
-			ID: "cluster/lan-ca", Severity: admin.Remark,
+		all = append(all, adminapi.Problem{
+			ID: "cluster/lan-ca", Severity: adminapi.Remark,
 			What: "the CA of the LAN is now for " + status.Scope.String() +
 				"; devices that imported it earlier show a warning for the new names and addresses",
 			Do: "import it again on those devices: `rookery lan-ca` prints it",

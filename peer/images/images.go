@@ -56,24 +56,24 @@ type Agent interface {
 }
 
 // List is [admin.Images.List].
-func List(self string, agent Agent) func(context.Context) []admin.Image {
-	return func(ctx context.Context) (out []admin.Image) {
+func List(self string, agent Agent) func(context.Context) []adminapi.Image {
+	return func(ctx context.Context) (out []adminapi.Image) {
 		all, uses := agent.Images(ctx)
-		byID, next := map[string][]admin.ImageUse{}, map[string][]string{}
+		byID, next := map[string][]adminapi.ImageUse{}, map[string][]string{}
 		for _, use := range uses {
 			if use.Next {
 				next[use.ID] = append(next[use.ID], use.Workload)
 			}
 			if use.ID != "" {
-				byID[use.ID] = append(byID[use.ID], admin.ImageUse(use.Use))
+				byID[use.ID] = append(byID[use.ID], adminapi.ImageUse(use.Use))
 			} else {
-				out = append(out, admin.Image{
-					Uses: []admin.ImageUse{admin.ImageUse(use.Use)}, Missing: map[string]string{self: use.Why},
+				out = append(out, adminapi.Image{
+					Uses: []adminapi.ImageUse{adminapi.ImageUse(use.Use)}, Missing: map[string]string{self: use.Why},
 				})
 			}
 		}
 		for _, image := range all {
-			out = append(out, admin.Image{
+			out = append(out, adminapi.Image{
 				ID: image.ID, Names: image.Names, Digests: image.Digests, Size: image.Size, Peers: []string{self},
 				Uses: byID[image.ID], Next: next[image.ID], Created: image.Created,
 			})

@@ -77,12 +77,12 @@ func (p *Peers) Do(name string, req *http.Request) (*http.Response, error) {
 }
 
 // Admin returns a client of a peer's /rookery/v1/.
-func (p *Peers) Admin(name string) (*admin.Client, error) {
+func (p *Peers) Admin(name string) (*adminapi.Client, error) {
 	base, transport, err := p.Endpoint(context.Background(), name)
 	if err != nil {
 		return nil, err
 	}
-	return &admin.Client{Base: base.String(), HTTP: &http.Client{Transport: transport}}, nil
+	return &adminapi.Client{Base: base.String(), HTTP: &http.Client{Transport: transport}}, nil
 }
 
 // Answers are those that a peer's Ingresses gave while versions are tried.

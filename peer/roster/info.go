@@ -12,16 +12,16 @@ import (
 )
 
 // Info joins what the records, gossip and Raft know.
-func (ro *Roster) Info() []admin.PeerInfo {
+func (ro *Roster) Info() []adminapi.PeerInfo {
 	records, err := ro.cfg.Records.Peers()
 	if err != nil {
 		ro.cfg.Log.Error("peer records are not readable", "err", err)
 	}
 	raft, site := ro.cfg.Raft.Status(), ro.faults()
-	all := make([]admin.PeerInfo, 0, len(records))
+	all := make([]adminapi.PeerInfo, 0, len(records))
 	for _, r := range records {
-		info := admin.PeerInfo{
-			Name: r.Name, Address: r.Address.String(), State: admin.Joining, Role: admin.NoRole,
+		info := adminapi.PeerInfo{
+			Name: r.Name, Address: r.Address.String(), State: adminapi.Joining, Role: adminapi.NoRole,
 			Version: r.Version, Joined: r.Joined, Self: r.Name == ro.cfg.Self, Witness: r.Witness,
 			Outdated: ro.cfg.Records.Outdated(r), Off: r.Power.Off(),
 		}
@@ -60,15 +60,15 @@ func (ro *Roster) Info() []admin.PeerInfo {
 			}
 		}
 		if info.Self {
-			info.State, info.Version = admin.Alive, ro.cfg.Version
+			info.State, info.Version = adminapi.Alive, ro.cfg.Version
 		}
 		switch {
 		case r.Name == raft.Leader:
-			info.Role = admin.Leader
+			info.Role = adminapi.Leader
 		case slices.Contains(raft.Voters, r.Name):
-			info.Role = admin.Voter
+			info.Role = adminapi.Voter
 		case slices.Contains(raft.Nonvoters, r.Name):
-			info.Role = admin.Replica
+			info.Role = adminapi.Replica
 		}
 		all = append(all, info)
 	}
@@ -81,10 +81,10 @@ func stateOf(state cluster.State, joined, started time.Duration) string {
 	switch {
 	case state != cluster.StateUnknown:
 		return state.String()
-	case joined < admin.JoinTime || started < liveness.Unheard:
-		return admin.Joining
+	case joined < adminapi.JoinTime || started < liveness.Unheard:
+		return adminapi.Joining
 	default:
-		return admin.Dead
+		return adminapi.Dead
 	}
 }
 

@@ -72,7 +72,7 @@ func TestListsOfPeers(t *testing.T) {
 		announcers = append(announcers, a.Name)
 	}
 	for what, tt := range map[string]struct{ got, want []string }{
-		"roles":      {roles, []string{admin.Leader, admin.Voter, admin.Replica, admin.Voter}},
+		"roles":      {roles, []string{adminapi.Leader, adminapi.Voter, adminapi.Replica, adminapi.Voter}},
 		"announcers": {announcers, []string{"h1", "h2"}},
 		"living":     {ro.Living(), []string{"h2", "stranger"}},
 		"known":      {ro.Known(), []string{"h2", "h3", "stranger"}},
@@ -99,12 +99,12 @@ func TestStateOf(t *testing.T) {
 		joined, started time.Duration
 		want            string
 	}{
-		{"met", cluster.StateAlive, time.Hour, time.Hour, admin.Alive},
-		{"met, and gone", cluster.StateDead, time.Hour, time.Hour, admin.Dead},
-		{"it has just joined", cluster.StateUnknown, time.Second, time.Hour, admin.Joining},
-		{"this daemon has just started", cluster.StateUnknown, time.Hour, time.Second, admin.Joining},
-		{"it did not come back after a power failure that all had", cluster.StateUnknown, time.Hour, time.Minute, admin.Dead},
-		{"it joined by a clock that is ahead", cluster.StateUnknown, -time.Hour, time.Minute, admin.Joining},
+		{"met", cluster.StateAlive, time.Hour, time.Hour, adminapi.Alive},
+		{"met, and gone", cluster.StateDead, time.Hour, time.Hour, adminapi.Dead},
+		{"it has just joined", cluster.StateUnknown, time.Second, time.Hour, adminapi.Joining},
+		{"this daemon has just started", cluster.StateUnknown, time.Hour, time.Second, adminapi.Joining},
+		{"it did not come back after a power failure that all had", cluster.StateUnknown, time.Hour, time.Minute, adminapi.Dead},
+		{"it joined by a clock that is ahead", cluster.StateUnknown, -time.Hour, time.Minute, adminapi.Joining},
 	} {
 		if got := stateOf(tt.state, tt.joined, tt.started); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)

@@ -83,11 +83,11 @@ func has(s *corev1.Service, addr netip.Addr) bool {
 
 // Problems are those of the addresses of this peer's setting. occupied is [announce.Announcer.Occupied], and own
 // is [announce.Announcer.Report].
-func (k *Keeper) Problems(occupied []announce.Conflict, own *sitewire.Report) (all []admin.Problem) {
+func (k *Keeper) Problems(occupied []announce.Conflict, own *sitewire.Report) (all []adminapi.Problem) {
 	for _, addr := range k.cfg.Addresses {
 		if what, do := k.trouble(addr, occupied, own); what != "" {
-			problem := admin.OnPeer(k.cfg.Self, "site-address/"+addr.String(), admin.Warning, what, do)
-			problem.Early = admin.Hidden // peers start, and restart one by one for a new setting
+			problem := adminapi.OnPeer(k.cfg.Self, "site-address/"+addr.String(), adminapi.Warning, what, do)
+			problem.Early = adminapi.Hidden // peers start, and restart one by one for a new setting
 			all = append(all, problem)
 		}
 	}

@@ -75,12 +75,12 @@ func (k *Keeper) Reserved() []netip.Addr {
 }
 
 // Status has each address of this peer's setting or of another's, IPv4 first.
-func (k *Keeper) Status() (all []admin.SiteAddress) {
+func (k *Keeper) Status() (all []adminapi.SiteAddress) {
 	addrs := append(k.Reserved(), k.cfg.Addresses...)
 	slices.SortFunc(addrs, netip.Addr.Compare)
 	for _, addr := range slices.Compact(addrs) {
 		u := k.useOf(addr)
-		all = append(all, admin.SiteAddress{
+		all = append(all, adminapi.SiteAddress{
 			Address: addr.String(), Holder: strings.Join(u.holders, ", "),
 			Standby: slices.DeleteFunc(u.ready, func(peer string) bool { return slices.Contains(u.holders, peer) }),
 		})

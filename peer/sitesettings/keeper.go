@@ -17,7 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
+	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
 const (
@@ -34,7 +34,7 @@ type Config struct {
 	Self, Version, DataDir string
 	Daemon                 siteconfig.Daemon
 	Store                  siteconfig.Store
-	Peers                  func() []admin.PeerInfo
+	Peers                  func() []adminapi.PeerInfo
 	Records                func() ([]cluster.Peer, error)
 	Leader                 func() string
 	// Serving tells whether this peer could take the site's address, if that has one. Its turn lasts until then.
@@ -79,7 +79,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		}
 	}
 	prefixes := []string{siteconfig.Prefix, siteconfig.SecretsPrefix, cluster.PeersPrefix}
-	return wake.On(ctx, k.cfg.Store, prefixes, func(ctx context.Context, changed <-chan struct{}) error {
+	return raftstore.OnChange(ctx, k.cfg.Store, prefixes, func(ctx context.Context, changed <-chan struct{}) error {
 		for retry := time.Duration(0); ; {
 			waits, err := k.step(ctx)
 			k.mu.Lock()
@@ -164,7 +164,7 @@ func (k *Keeper) plan(sealed siteconfig.Sealed) (restart bool, _ error) {
 
 // restart returns at once if it is another peer's turn, and else when the daemon stops.
 func (k *Keeper) restart(ctx context.Context) error {
-	if slices.ContainsFunc(k.cfg.Peers(), func(p admin.PeerInfo) bool { return p.Restarting }) {
+	if slices.ContainsFunc(k.cfg.Peers(), func(p adminapi.PeerInfo) bool { return p.Restarting }) {
 		return nil
 	}
 	if mine, err := k.turn.take(ctx); !mine || !backoff.Sleep(ctx, settleTime) {

@@ -121,10 +121,10 @@ func (s *site) run(ctx context.Context, m *machine, dir string) {
 	}
 }
 
-func (s *site) peers() (all []admin.PeerInfo) {
+func (s *site) peers() (all []adminapi.PeerInfo) {
 	s.locked(func() {
 		for _, m := range s.machines {
-			all = append(all, admin.PeerInfo{Name: m.name, Version: "2", State: map[bool]string{false: admin.Alive}[m.down]})
+			all = append(all, adminapi.PeerInfo{Name: m.name, Version: "2", State: map[bool]string{false: adminapi.Alive}[m.down]})
 		}
 	})
 	return all

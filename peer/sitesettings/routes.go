@@ -137,7 +137,7 @@ func (k *Keeper) judge(ctx context.Context, p proposal) verdict {
 func (k *Keeper) ask(ctx context.Context, p proposal) (warnings []string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
-	peers := slices.DeleteFunc(k.cfg.Peers(), func(p admin.PeerInfo) bool { return p.Witness || p.State != admin.Alive })
+	peers := slices.DeleteFunc(k.cfg.Peers(), func(p adminapi.PeerInfo) bool { return p.Witness || p.State != adminapi.Alive })
 	verdicts := make([]verdict, len(peers))
 	var asking sync.WaitGroup
 	for i, peer := range peers {

@@ -23,7 +23,7 @@ type snapshot struct {
 }
 
 type peerRecord struct {
-	info admin.PeerInfo
+	info adminapi.PeerInfo
 	siteconfig.Record
 }
 
@@ -48,7 +48,7 @@ func (p peerRecord) state(serial int64) adminwire.SettingsState {
 	switch {
 	case p.Version == p.info.Version && p.Blocked == "" && p.Serial == serial:
 		return adminwire.SettingsApplied
-	case p.info.State != admin.Alive && !p.info.Restarting:
+	case p.info.State != adminapi.Alive && !p.info.Restarting:
 		return adminwire.SettingsAway
 	case p.Version != p.info.Version:
 		return adminwire.SettingsIgnored
@@ -119,7 +119,7 @@ func (s snapshot) difference(d siteconfig.Definition) string {
 // turnsTime is how long the peers may take to restart one after the other before that is a problem.
 const turnsTime = 10 * time.Minute
 
-func (s snapshot) problems() (all []admin.Problem) {
+func (s snapshot) problems() (all []adminapi.Problem) {
 	var differences []string
 	for _, d := range s.definitions {
 		if text := s.difference(d); text != "" {
@@ -127,8 +127,8 @@ func (s snapshot) problems() (all []admin.Problem) {
 		}
 	}
 	if len(differences) > 0 {
-		all = append(all, admin.Problem{
-			ID: "settings/differ", Severity: admin.Remark,
+		all = append(all, adminapi.Problem{
+			ID: "settings/differ", Severity: adminapi.Remark,
 			What: "the peers' own configuration makes these settings differ: " + strings.Join(differences, ", "),
 			Do: "unless that is meant, remove them from the peers' files and flags, and store one value with " +
 				"`rookery settings set KEY=VALUE`",
@@ -140,13 +140,13 @@ func (s snapshot) problems() (all []admin.Problem) {
 	return all
 }
 
-func (p peerRecord) problems(site siteconfig.Record) []admin.Problem {
-	problem := func(what, do string, patience time.Duration) []admin.Problem {
-		found := admin.OnPeer(p.info.Name, "settings", admin.Warning, what, do)
+func (p peerRecord) problems(site siteconfig.Record) []adminapi.Problem {
+	problem := func(what, do string, patience time.Duration) []adminapi.Problem {
+		found := adminapi.OnPeer(p.info.Name, "settings", adminapi.Warning, what, do)
 		if patience > 0 {
-			found.Patience, found.Early = patience, admin.Hidden
+			found.Patience, found.Early = patience, adminapi.Hidden
 		}
-		return []admin.Problem{found}
+		return []adminapi.Problem{found}
 	}
 	switch state := p.state(site.Serial); {
 	case state == adminwire.SettingsIgnored && len(site.Values) > 0:
@@ -156,7 +156,7 @@ func (p peerRecord) problems(site siteconfig.Record) []admin.Problem {
 		return problem("the site's settings are not applied, because the daemon cannot restart by itself: "+p.Blocked,
 			"correct its configuration, as `rookery check` there shows, and restart its daemon", 0)
 	case state == adminwire.SettingsPending:
-		return problem("the site's settings are not applied yet", admin.ReadLog(p.info.Name), turnsTime)
+		return problem("the site's settings are not applied yet", adminapi.ReadLog(p.info.Name), turnsTime)
 	case state == adminwire.SettingsApplied && len(p.Unused) > 0:
 		keys := slices.Sorted(maps.Keys(p.Unused))
 		reasons := slices.Compact(slices.Sorted(maps.Values(p.Unused)))
@@ -167,7 +167,7 @@ func (p peerRecord) problems(site siteconfig.Record) []admin.Problem {
 }
 
 // Problems are, from memory, what keeps this peer from following the settings; on the leader also those of all peers.
-func (k *Keeper) Problems() (all []admin.Problem) {
+func (k *Keeper) Problems() (all []adminapi.Problem) {
 	k.mu.Lock()
 	err := k.err
 	k.mu.Unlock()
@@ -176,9 +176,9 @@ func (k *Keeper) Problems() (all []admin.Problem) {
 		all, err = s.problems(), cmp.Or(err, unread)
 	}
 	if err != nil && k.cfg.Leader() != "" && !toldElsewhere(err) {
-		stuck := admin.OnPeer(k.cfg.Self, "settings/stuck", admin.Warning,
-			"the site's settings are not followed, or its own are not backed up: "+err.Error(), admin.ReadLog(k.cfg.Self))
-		stuck.Patience, stuck.Early = time.Minute, admin.Hidden
+		stuck := adminapi.OnPeer(k.cfg.Self, "settings/stuck", adminapi.Warning,
+			"the site's settings are not followed, or its own are not backed up: "+err.Error(), adminapi.ReadLog(k.cfg.Self))
+		stuck.Patience, stuck.Early = time.Minute, adminapi.Hidden
 		all = append(all, stuck)
 	}
 	return all

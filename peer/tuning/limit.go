@@ -1,4 +1,4 @@
-package memory
+package tuning
 
 import (
 	"os"
@@ -6,9 +6,9 @@ import (
 	"runtime/debug"
 )
 
-// Tune adjusts the garbage collector after each collection, for the life of the process. It leaves alone what the user
+// Collector adjusts the garbage collector after each collection, for the life of the process. It leaves alone what the user
 // has set by GOGC or GOMEMLIMIT.
-func Tune() {
+func Collector() {
 	if os.Getenv("GOGC") == "" {
 		afterEachCollection(new(pacer).adjust)
 	}

@@ -1,6 +1,6 @@
-// Package memory sets the garbage collector for a small machine: the heap has only as much headroom as the load needs,
+// Package tuning sets the garbage collector for a small machine: the heap has only as much headroom as the load needs,
 // and what a burst took goes back to the kernel. The daemon calls [Tune] and runs [Tidy].
-package memory
+package tuning
 
 import (
 	"context"

@@ -20,8 +20,8 @@ import (
 
 // ForBackup are listed volumes as a backup names them. One that has never had files is left out. Those of
 // one kind and peer follow each other, as package session requires.
-func ForBackup(listed []admin.Volume) (all []backup.Volume) {
-	for _, v := range slices.SortedStableFunc(slices.Values(listed), func(a, b admin.Volume) int {
+func ForBackup(listed []adminapi.Volume) (all []backup.Volume) {
+	for _, v := range slices.SortedStableFunc(slices.Values(listed), func(a, b adminapi.Volume) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Peer, b.Peer))
 	}) {
 		if !v.Importing && !claims.Staging(v.Claim) {

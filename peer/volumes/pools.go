@@ -218,7 +218,7 @@ func (p *pooling) users(claim string) (pods []*v1.Pod, known bool) {
 }
 
 // change implements admin.Volumes.
-func (p *pooling) change(name string, how admin.PoolChange) error {
+func (p *pooling) change(name string, how adminapi.PoolChange) error {
 	switch {
 	case how.Dir != "":
 		if err := checkDisk(how.Dir, filepath.Dir(p.v.cfg.Dir)); err != nil {

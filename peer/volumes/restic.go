@@ -45,7 +45,7 @@ func (v *Volumes) resticAccess() (_ restic.Access, err error) {
 }
 
 // homeOf is a client of the peer that has a volume; nil: this one has it.
-func (v *Volumes) homeOf(ctx context.Context, name string) (*admin.Client, error) {
+func (v *Volumes) homeOf(ctx context.Context, name string) (*adminapi.Client, error) {
 	home, err := v.Files.Home(ctx, name)
 	if err != nil || home == v.cfg.Self {
 		return nil, err
@@ -85,7 +85,7 @@ func (v *Volumes) SaveToRestic(ctx context.Context, job restic.Job) (saved resti
 }
 
 // RestoreFromRestic implements [admin.Restic].
-func (v *Volumes) RestoreFromRestic(ctx context.Context, request admin.ResticRestore) error {
+func (v *Volumes) RestoreFromRestic(ctx context.Context, request adminapi.ResticRestore) error {
 	switch home, err := v.homeOf(ctx, request.Volume); {
 	case err != nil:
 		return err

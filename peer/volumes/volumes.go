@@ -72,7 +72,7 @@ type Agent interface {
 type Remote interface {
 	Endpoint(ctx context.Context, peer string) (*url.URL, http.RoundTripper, error)
 	Transport(peer string) *http.Transport
-	Admin(peer string) (*admin.Client, error)
+	Admin(peer string) (*adminapi.Client, error)
 }
 
 // Liveness wakes when a peer dies or comes back.
@@ -122,7 +122,7 @@ type Config struct {
 	Pools  Pools
 	Mounts mounts.Table
 	// Gate and PathsChanged are those of [copies.Config], and may be nil.
-	Gate         mirror.Gate
+	Gate         relay.Gate
 	PathsChanged func()
 }
 
@@ -293,8 +293,8 @@ func (v *Volumes) RunEvents(ctx context.Context) error {
 }
 
 // Admin is what the admin API answers of volumes.
-func (v *Volumes) Admin() admin.Volumes {
-	return admin.Volumes{
+func (v *Volumes) Admin() adminapi.Volumes {
+	return adminapi.Volumes{
 		List: v.Survey.Volumes, Kept: v.Survey.Kept, Discard: v.Survey.Discard, Costs: v.Survey.Costs,
 		Home: v.Files.Home, Read: v.Files.Read, Fill: v.fill, Restic: v, Scrub: v.scrub, Mount: v.Mounts,
 		Pools: v.Survey.Pools, ChangePool: v.pools.change,

@@ -61,7 +61,7 @@ type witness struct {
 // Run is the life of a witness: it calls ready when it takes part in the cluster, and returns when ctx ends, or when something
 // that it cannot do without fails.
 func Run(ctx context.Context, cfg Config, log *slog.Logger, ready func()) error {
-	memory.Limit(memoryLimit)
+	tuning.Limit(memoryLimit)
 	program := &selfupdate.Program{Path: cfg.Program, Version: cfg.Version, Args: cfg.Args}
 	return program.Run(ctx, func(ctx context.Context) error { return run(ctx, cfg, program, log, ready) })
 }
@@ -78,7 +78,7 @@ func run(ctx context.Context, cfg Config, program *selfupdate.Program, log *slog
 	keepers := cluster.NewKeepers(w.port, w.members, log.With("component", "cluster"))
 	parts, ctx := errgroup.WithContext(ctx)
 	for name, run := range map[string]func(context.Context) error{
-		"peer port": w.port.Run, "gossip": w.members.Run, "kept connections": keepers.Run, "store": w.store.Run, "memory": memory.Tidy, "http": w.serve,
+		"peer port": w.port.Run, "gossip": w.members.Run, "kept connections": keepers.Run, "store": w.store.Run, "memory": tuning.Tidy, "http": w.serve,
 		"record": w.announce, "disk": func(ctx context.Context) error { return w.store.WatchDisk(ctx, w.members.SetFull) }, "authorities": w.followAuthorities,
 		"gossip key": gossipkey.New(w.id, w.store, w.registry, w.members, log.With("component", "cluster")).Follow,
 		"leadership": func(ctx context.Context) error {

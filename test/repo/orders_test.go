@@ -39,7 +39,7 @@ var (
 		"control/drain/prepare.go":                "released Go names",
 		"control/controller/drain.go":             "a released Config has no operations",
 		"control/checkpoint/reconcile/restore.go": "a released Config has no operations",
-		"control/controller/driver/driver.go":     "the leader's own moves take no volumes along",
+		"control/rebalance/driver/driver.go":      "the leader's own moves take no volumes along",
 		"volume/operation/transfer/fill.go":       "the volume has no files yet, and its pods have not started",
 		"peer/volumes/operations.go":              "a copy has no pods",
 	}

@@ -143,7 +143,7 @@ func (h *home) answers(t *testing.T, when string) {
 
 // holderFirst names the peers, and first the one that holds the address.
 func (h *home) holderFirst(t *testing.T) []string {
-	var status admin.Status
+	var status adminapi.Status
 	labtest.Eventually(t, patience, func() error {
 		err := h.JSON(t.Context(), &status, "h1", "sh", "-c", "rookery status -o json || :")
 		if err != nil || len(status.Addresses) != 1 || len(status.Addresses[0].Standby) != 2 {

@@ -35,7 +35,7 @@ var errNoDaemon = errors.New("no daemon serves on this machine")
 // Client is the administrator at a shell of one machine.
 type Client struct {
 	Kube  kubernetes.Interface
-	Admin *admin.Client
+	Admin *adminapi.Client
 
 	objects dynamic.Interface
 	close   func()
@@ -54,7 +54,7 @@ func newClient(kubeconfig string, stack *lan.Stack) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{Admin: &admin.Client{Base: cfg.Host, HTTP: over}, close: stack.End}
+	c := &Client{Admin: &adminapi.Client{Base: cfg.Host, HTTP: over}, close: stack.End}
 	if c.Kube, err = kubernetes.NewForConfigAndClient(cfg, over); err == nil {
 		c.objects, err = dynamic.NewForConfigAndClient(cfg, over)
 	}
@@ -83,7 +83,7 @@ func (c *Client) Post(ctx context.Context, path string, body, into any) error {
 }
 
 func (c *Client) call(ctx context.Context, method, path string, body, into any) error {
-	return peerhttp.At(c.Admin.Base, c.Admin.HTTP).Call(ctx, method, admin.Prefix+path, body, into)
+	return peerhttp.At(c.Admin.Base, c.Admin.HTTP).Call(ctx, method, adminapi.Prefix+path, body, into)
 }
 
 // Apply is `kubectl apply --server-side`, in the default namespace.

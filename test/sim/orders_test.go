@@ -176,7 +176,7 @@ func TestTheVolumeOfAStoppedServiceFailsOver(t *testing.T) {
 		primary.CutPower()
 		other := s.Others(primary)[0]
 		s.Await(time.Minute, "another primary", func() error {
-			all, err := ask(other, func(ctx context.Context, c *Client) ([]admin.Volume, error) { return c.Admin.Volumes(ctx) })
+			all, err := ask(other, func(ctx context.Context, c *Client) ([]adminapi.Volume, error) { return c.Admin.Volumes(ctx) })
 			if err == nil && all[0].Peer == primary.Name {
 				err = fmt.Errorf("it is %+v", all[0])
 			}

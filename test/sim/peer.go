@@ -80,7 +80,7 @@ func (p *Peer) found() error {
 }
 
 func (p *Peer) join(member *Peer) error {
-	token, err := ask(member, func(ctx context.Context, c *Client) (admin.TokenInfo, error) {
+	token, err := ask(member, func(ctx context.Context, c *Client) (adminapi.TokenInfo, error) {
 		return c.Admin.CreateToken(ctx, time.Hour)
 	})
 	if err != nil {
@@ -117,7 +117,7 @@ func (p *Peer) start(founds bool) {
 	cfg.Identity, cfg.DataDir, cfg.SecretsKeys, cfg.Address = id, p.machine.DataDir(), p.keysFile(), p.port.Addr()
 	cfg.Machine, cfg.MachineStops = &d.process.Machine, d.machineStops.Load
 	cfg.EndPods = func() (time.Duration, bool) { return stopTimeout / 2, d.endsPods.Load() }
-	cfg.Diagnosis = func(context.Context) admin.Diagnosis { return admin.Diagnosis{} }
+	cfg.Diagnosis = func(context.Context) adminapi.Diagnosis { return adminapi.Diagnosis{} }
 	made, err := peer.New(cfg)
 	s.Must(err)
 	if founds {

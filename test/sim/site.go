@@ -67,7 +67,7 @@ func newSite(dir string, peers int) *Site {
 func vote(want int) func(context.Context, *Client) error {
 	return func(ctx context.Context, c *Client) error {
 		peers, err := c.Admin.Peers(ctx)
-		peers = slices.DeleteFunc(peers, func(p admin.PeerInfo) bool { return p.Role != admin.Voter && p.Role != admin.Leader })
+		peers = slices.DeleteFunc(peers, func(p adminapi.PeerInfo) bool { return p.Role != adminapi.Voter && p.Role != adminapi.Leader })
 		if err == nil && len(peers) != want {
 			err = fmt.Errorf("there are %d", len(peers))
 		}

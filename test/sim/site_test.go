@@ -241,7 +241,7 @@ func TestAHealthySiteIsQuiet(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		s.AwaitHealthy()
-		raised, err := ask(s.Leader(), func(ctx context.Context, c *Client) ([]admin.Problem, error) { return c.Admin.ProblemHistory(ctx) })
+		raised, err := ask(s.Leader(), func(ctx context.Context, c *Client) ([]adminapi.Problem, error) { return c.Admin.ProblemHistory(ctx) })
 		s.Must(firstProblem(raised, err))
 	})
 }

@@ -62,12 +62,12 @@ func (s *Site) wrongSince(since time.Time) string {
 }
 
 // names tells whether some problems name a fault of the peer. Of a peer that is out of reach, that is all there is to know.
-func (p *Peer) names(k kind, problems []admin.Problem) bool {
+func (p *Peer) names(k kind, problems []adminapi.Problem) bool {
 	words := map[kind][]string{diskFull: {"disk"}, noEngine: {"Podman"}}[k]
 	if p.has(stopped, shutDown, crashed, stalled, powerless, blackout, unplugged, unlinked) {
 		words = nil
 	}
-	return k == slow || k == unlinked || k == noPool || slices.ContainsFunc(problems, func(problem admin.Problem) bool {
+	return k == slow || k == unlinked || k == noPool || slices.ContainsFunc(problems, func(problem adminapi.Problem) bool {
 		lacks := func(word string) bool { return !strings.Contains(problem.What+problem.Story, word) }
 		return !lacks(p.Name) && !slices.ContainsFunc(words, lacks)
 	})

@@ -40,7 +40,7 @@ func awaitMirror(user *Peer, within time.Duration) (mirror *Peer) {
 func (p *Peer) awaitProblem(words string) {
 	p.site.Await(noticed, fmt.Sprintf("a problem with %q", words), func() error {
 		status, err := p.Status()
-		if !slices.ContainsFunc(status.Problems, func(p admin.Problem) bool { return strings.Contains(p.What+p.Story, words) }) {
+		if !slices.ContainsFunc(status.Problems, func(p adminapi.Problem) bool { return strings.Contains(p.What+p.Story, words) }) {
 			return fmt.Errorf("there are these (%v):\n%s", err, list(status.Problems))
 		}
 		return nil

@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
@@ -50,7 +50,7 @@ func (p *Peer) DeletePod(name string) error {
 // Order gives the only container of a pod one of Docker's verbs. It does not wait for the pod's peer.
 func (p *Peer) Order(verb podoptions.Verb, pod string) error {
 	return p.verb(fmt.Sprintf("docker %s %s", verb, pod), func(ctx context.Context, c *Client) error {
-		return peerhttp.At(c.Admin.Base, c.Admin.HTTP).Call(ctx, http.MethodPost, orderwire.Path(namespace, pod, verb), orderwire.Request{}, nil)
+		return peerhttp.At(c.Admin.Base, c.Admin.HTTP).Call(ctx, http.MethodPost, dockerwire.OrderPath(namespace, pod, verb), dockerwire.OrderRequest{}, nil)
 	})
 }
 
@@ -128,15 +128,15 @@ func (p *Peer) Discard(id string) error {
 }
 
 // Status is `rookery status`.
-func (p *Peer) Status() (admin.Status, error) {
-	return ask(p, func(ctx context.Context, c *Client) (admin.Status, error) { return c.Admin.Status(ctx) })
+func (p *Peer) Status() (adminapi.Status, error) {
+	return ask(p, func(ctx context.Context, c *Client) (adminapi.Status, error) { return c.Admin.Status(ctx) })
 }
 
 // CopyOf returns the peer that has the first copy of a claim's volume.
 func (p *Peer) CopyOf(claim string) *Peer {
-	all, err := ask(p, func(ctx context.Context, c *Client) ([]admin.Volume, error) { return c.Admin.Volumes(ctx) })
+	all, err := ask(p, func(ctx context.Context, c *Client) ([]adminapi.Volume, error) { return c.Admin.Volumes(ctx) })
 	p.site.Must(err)
-	i := slices.IndexFunc(all, func(v admin.Volume) bool { return v.Claim == namespace+"/"+claim && len(v.Copies) > 0 })
+	i := slices.IndexFunc(all, func(v adminapi.Volume) bool { return v.Claim == namespace+"/"+claim && len(v.Copies) > 0 })
 	if i < 0 {
 		p.site.Fatalf("there is no copy of a claim %q", claim)
 	}

@@ -85,7 +85,7 @@ type Config struct {
 	// Vacate is this peer's answer to [Copier.Vacate]; nil: it waits for nothing.
 	Vacate func(claims []string) (waits string)
 	// Gate serves synchronous volumes; nil: they cannot be opened.
-	Gate mirror.Gate
+	Gate relay.Gate
 	// PathsChanged is called when [Copier.Outdated] may have another answer. It must not block, nor call the copier.
 	PathsChanged func()
 }

@@ -23,18 +23,18 @@ const journalProtocol = "rookery-journal/1"
 
 // journals are those of the synchronous volumes whose primary this peer is.
 type journals struct {
-	*mirror.Journals
+	*relay.Journals
 	job
 	journaled atomic.Pointer[[]string] // [lifecycle.Journaled], as of the last plan
 	mounts    map[string]string        // as of the last plan; only steer uses it
 }
 
 func newJournals(j job) *journals {
-	cfg := mirror.Config{Gate: j.cfg.Gate, Connect: j.remote.connect, Changed: j.Changed, Log: j.cfg.Log}
+	cfg := relay.Config{Gate: j.cfg.Gate, Connect: j.remote.connect, Changed: j.Changed, Log: j.cfg.Log}
 	if cfg.Gate == nil {
 		cfg.Gate = noGate{}
 	}
-	all := &journals{Journals: mirror.New(cfg), job: j}
+	all := &journals{Journals: relay.New(cfg), job: j}
 	all.journaled.Store(new([]string))
 	return all
 }

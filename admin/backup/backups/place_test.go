@@ -25,7 +25,7 @@ func TestBackupsStayOutsideWhatTheySave(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Unmount(live, 0)
-	for want, changes := range map[string][]admin.BackupChange{
+	for want, changes := range map[string][]adminapi.BackupChange{
 		"is in the data directory": {{To: data}, {To: "h2:" + link + "/backups"}},
 		"is in the live folder":    {{To: "h2:" + live + "/backups"}, {To: t.TempDir(), Restic: new(live + "/restic")}},
 	} {

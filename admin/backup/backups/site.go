@@ -23,7 +23,6 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 	"github.com/rundigitalplatform/rookery/raftstore"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
 )
 
 // planKey is no Secret: many controllers read all of those, and a backup has the key of the cluster's CA.
@@ -90,7 +89,7 @@ func (s *Site) Settings() (schedule.Settings, error) {
 
 // Watch implements [schedule.Site].
 func (s *Site) Watch(ctx context.Context, f func(context.Context, <-chan struct{}) error) error {
-	return wake.On(ctx, s.cfg.Store, []string{planKey}, f)
+	return raftstore.OnChange(ctx, s.cfg.Store, []string{planKey}, f)
 }
 
 // Restic is the site's repository, or else that of this peer's configuration, which earlier backups may need.

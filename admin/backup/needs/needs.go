@@ -18,7 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/api/hostpath"
-	"github.com/rundigitalplatform/rookery/api/workloads/podtemplate"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/apps/compose/projectdir"
 )
 
@@ -61,7 +61,7 @@ func Images(obj runtime.Object) (refs []string) {
 			refs = append(refs, image.Reference)
 		}
 	}
-	if template := podtemplate.Of(obj); template != nil {
+	if template := workloads.TemplateOf(obj); template != nil {
 		for _, c := range slices.Concat(template.Spec.InitContainers, template.Spec.Containers) {
 			refs = append(refs, c.Image)
 		}
@@ -100,7 +100,7 @@ func HostPaths(obj runtime.Object) (paths []string) {
 			paths = append(paths, o.Spec.Local.Path)
 		}
 	}
-	if template := podtemplate.Of(obj); template != nil {
+	if template := workloads.TemplateOf(obj); template != nil {
 		for _, v := range template.Spec.Volumes {
 			if v.HostPath != nil {
 				paths = append(paths, v.HostPath.Path)

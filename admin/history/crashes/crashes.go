@@ -64,7 +64,7 @@ func Open(dir string, log *slog.Logger) *Store {
 func (r record) file() string { return fmt.Sprintf("%d-%s.json", r.Seq, r.ID) }
 
 // Add notes a crash unless it is known, and gives it its Count. It does not wait for the disk.
-func (s *Store) Add(c admin.Crash) {
+func (s *Store) Add(c adminapi.Crash) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.ContainsFunc(s.records, func(r record) bool { return r.ID == c.ID }) {
@@ -79,10 +79,10 @@ func (s *Store) Add(c admin.Crash) {
 }
 
 // List returns the crashes that q selects, the newest first.
-func (s *Store) List(q admin.CrashQuery) []admin.Crash {
+func (s *Store) List(q adminapi.CrashQuery) []adminapi.Crash {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := []admin.Crash{}
+	out := []adminapi.Crash{}
 	for _, r := range slices.Backward(s.records) {
 		if !q.Logs {
 			r.Log = ""

@@ -13,8 +13,8 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 )
 
-func crash(kind, workload string, n int) admin.Crash {
-	return admin.Crash{ID: fmt.Sprint(workload, n), Namespace: "shop", Kind: kind, Workload: workload, Container: "main", Log: "last words\n"}
+func crash(kind, workload string, n int) adminapi.Crash {
+	return adminapi.Crash{ID: fmt.Sprint(workload, n), Namespace: "shop", Kind: kind, Workload: workload, Container: "main", Log: "last words\n"}
 }
 
 func open(dir string) *Store { return Open(dir, slog.New(slog.DiscardHandler)) }
@@ -26,7 +26,7 @@ func run(t *testing.T, s *Store) (stop func()) {
 }
 
 func ids(s *Store, name string) (all string) {
-	for _, c := range s.List(admin.CrashQuery{Name: name}) {
+	for _, c := range s.List(adminapi.CrashQuery{Name: name}) {
 		all += fmt.Sprintf("%s:%d ", c.ID, c.Count)
 	}
 	return all
@@ -43,7 +43,7 @@ func TestLoopsAndChurnPushOutNobodyElse(t *testing.T) {
 	if rare, loop := ids(s, "rare"), ids(s, "deployment/loop"); rare != "rare1:1 " || loop != "loop500:500 loop499:499 loop1:1 " {
 		t.Errorf("kept: %s and %s", rare, loop)
 	}
-	if all := s.List(admin.CrashQuery{}); len(all) != most || all[0].ID != "job500-500" || all[0].Log != "" {
+	if all := s.List(adminapi.CrashQuery{}); len(all) != most || all[0].ID != "job500-500" || all[0].Log != "" {
 		t.Errorf("%d are kept, the newest is %+v", len(all), all[0])
 	}
 }
@@ -70,7 +70,7 @@ func TestCrashesOutliveTheDaemon(t *testing.T) {
 		}
 		s = open(dir)
 		s.Add(crash("Deployment", "web", 9))
-		if have := ids(s, ""); have != "web9:9 web8:8 web1:1 " || s.List(admin.CrashQuery{Logs: true})[2].Log != "last words\n" {
+		if have := ids(s, ""); have != "web9:9 web8:8 web1:1 " || s.List(adminapi.CrashQuery{Logs: true})[2].Log != "last words\n" {
 			t.Errorf("after a restart: %s", have)
 		}
 		run(t, s)()

@@ -14,7 +14,7 @@ const (
 
 // record is a crash as it is kept. Seq gives the order, which a clock could not.
 type record struct {
-	admin.Crash
+	adminapi.Crash
 	Seq int `json:"seq"`
 }
 
@@ -33,7 +33,7 @@ func (r record) family() source {
 
 // keep returns the records, oldest first, after one more crash. A loop replaces its own records; when there is no
 // room, the largest family gives up its oldest.
-func keep(all []record, c admin.Crash) []record {
+func keep(all []record, c adminapi.Crash) []record {
 	next := record{Crash: c}
 	next.Count = 1
 	var same []int

@@ -45,11 +45,11 @@ type Config struct {
 	// Store has a volume's files, nil if it is not open; walks: it has to walk them to tell their size.
 	Store func(*corev1.PersistentVolume) (store volume.Store, walks bool)
 	// Diagnosis is the daemon's settings, versions and log.
-	Diagnosis func(context.Context) admin.Diagnosis
+	Diagnosis func(context.Context) adminapi.Diagnosis
 	Log       *slog.Logger
 	// Peers and Admin are for the copy of another peer's usage.
-	Peers func() []admin.PeerInfo
-	Admin func(peer string) (*admin.Client, error)
+	Peers func() []adminapi.PeerInfo
+	Admin func(peer string) (*adminapi.Client, error)
 }
 
 // Sampler feeds Usage and Crashes, which the caller runs.
@@ -75,11 +75,11 @@ func New(cfg Config) *Sampler {
 }
 
 // Admin is what the admin API answers of the past.
-func (s *Sampler) Admin() admin.History {
-	return admin.History{
-		Usage: s.Usage.Tracks, Sum: func(q admin.UsageQuery) admin.UsageSum { return history.NewSum(q) },
+func (s *Sampler) Admin() adminapi.History {
+	return adminapi.History{
+		Usage: s.Usage.Tracks, Sum: func(q adminapi.UsageQuery) adminapi.UsageSum { return history.NewSum(q) },
 		Crashes: s.Crashes.List,
-		Diagnosis: func(ctx context.Context) admin.Diagnosis {
+		Diagnosis: func(ctx context.Context) adminapi.Diagnosis {
 			d, engine := s.cfg.Diagnosis(ctx), s.cfg.Agent.EngineInfo()
 			d.Versions["podman"], d.Versions["oci-runtime"] = engine.Version, engine.OCIRuntime
 			return d
@@ -92,17 +92,17 @@ func (s *Sampler) neighbour() string {
 	if s.cfg.Peers == nil {
 		return ""
 	}
-	ring := slices.DeleteFunc(s.cfg.Peers(), func(p admin.PeerInfo) bool { return p.Witness })
-	slices.SortFunc(ring, func(a, b admin.PeerInfo) int { return cmp.Compare(a.Name, b.Name) })
+	ring := slices.DeleteFunc(s.cfg.Peers(), func(p adminapi.PeerInfo) bool { return p.Witness })
+	slices.SortFunc(ring, func(a, b adminapi.PeerInfo) int { return cmp.Compare(a.Name, b.Name) })
 	for i, p := range ring {
-		if next := ring[(i+1)%len(ring)]; p.Self && !next.Self && next.State == admin.Alive {
+		if next := ring[(i+1)%len(ring)]; p.Self && !next.Self && next.State == adminapi.Alive {
 			return next.Name
 		}
 	}
 	return ""
 }
 
-func (s *Sampler) fetch(ctx context.Context, peer string, since, back time.Duration) ([]admin.Track, error) {
+func (s *Sampler) fetch(ctx context.Context, peer string, since, back time.Duration) ([]adminapi.Track, error) {
 	client, err := s.cfg.Admin(peer)
 	if err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func filled(store volume.Store, name string) (int64, error) {
 func (s *Sampler) Crashed(ctx context.Context, c node.Crash) {
 	const idLength = 12 // as Podman prints it
 	w := s.owners.Of(ctx, c.Pod)
-	crash := admin.Crash{
+	crash := adminapi.Crash{
 		ID: c.ID[:min(len(c.ID), idLength)], Peer: s.cfg.Self, Namespace: w.Namespace, Kind: w.Kind, Workload: w.Name,
 		Pod: c.Pod.Name, Container: c.Name, Image: c.Image, ExitCode: c.ExitCode, Reason: c.Reason, Message: c.Message,
 		Started: c.Started, Time: c.Stopped, Log: c.Log,

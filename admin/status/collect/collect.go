@@ -41,7 +41,7 @@ type Store interface {
 
 // Roster lists the peers. Package roster has one.
 type Roster interface {
-	Info() []admin.PeerInfo
+	Info() []adminapi.PeerInfo
 	Others(silent []string) map[string]status.Other
 }
 
@@ -85,7 +85,7 @@ type Daemon struct {
 // Parts are single questions to the other parts of the peer.
 type Parts struct {
 	// SiteAddresses are the site's, with their holders; it may be nil.
-	SiteAddresses func() []admin.SiteAddress
+	SiteAddresses func() []adminapi.SiteAddress
 	// LoadBalancer are the addresses for Services, and LAN is this peer's report on all of them; both may be nil.
 	LoadBalancer []controller.AddressRange
 	LAN          func() *sitewire.Report
@@ -107,8 +107,8 @@ type Parts struct {
 	FullLeader func() bool
 	// BacksUpVolumes is that of [status.Objects].
 	BacksUpVolumes func() bool
-	Volumes        func(context.Context) []admin.Problem
-	SelfChecks     func(ctx context.Context, thorough bool) []admin.Problem
+	Volumes        func(context.Context) []adminapi.Problem
+	SelfChecks     func(ctx context.Context, thorough bool) []adminapi.Problem
 }
 
 // Config is where the facts come from; all of it is required.

@@ -31,7 +31,7 @@ func (stuck) Status() raftstore.Status                   { return raftstore.Stat
 func (stuck) Sync(ctx context.Context) error             { return hang(ctx) }
 func (stuck) Revision() int64                            { return 7 }
 func (stuck) Digest(int64) (string, int64, error)        { return "digest", 7, nil }
-func (stuck) Info() []admin.PeerInfo                     { return nil }
+func (stuck) Info() []adminapi.PeerInfo                  { return nil }
 func (stuck) Others([]string) map[string]status.Other    { return nil }
 func (stuck) Backend() string                            { return "vxlan" }
 func (s stuck) Silent() ([]string, error)                { <-s.end; return nil, nil }
@@ -42,8 +42,8 @@ func (stuck) Hanging() map[string]error                  { return nil }
 
 type judge struct{}
 
-func (judge) Status(context.Context) (problems, remarks []admin.Problem) {
-	return []admin.Problem{{ID: "judged"}}, nil
+func (judge) Status(context.Context) (problems, remarks []adminapi.Problem) {
+	return []adminapi.Problem{{ID: "judged"}}, nil
 }
 
 func newStuck(t *testing.T) *Collector {
@@ -54,7 +54,7 @@ func newStuck(t *testing.T) *Collector {
 		Parts: Parts{
 			Ping: hang, Backend: clustertest.Records{}.Backend, Fenced: func() bool { return false },
 			Unrouted: func() string { return "" }, Refusals: func() apiserver.Refusals { return apiserver.Refusals{} },
-			SelfChecks: func(context.Context, bool) []admin.Problem { return []admin.Problem{{ID: "found"}} },
+			SelfChecks: func(context.Context, bool) []adminapi.Problem { return []adminapi.Problem{{ID: "found"}} },
 		},
 	})
 }
@@ -76,7 +76,7 @@ func TestStatusAnswersInTimeWhileAllHangs(t *testing.T) {
 func TestOwnProblemsAreFoundInTimeWhileAllHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newStuck(t).Own(t.Context(), false)
-		found := slices.ContainsFunc(r.Problems, func(p admin.Problem) bool { return p.ID == "found" })
+		found := slices.ContainsFunc(r.Problems, func(p adminapi.Problem) bool { return p.ID == "found" })
 		if r.Running > 3*time.Second || !found || len(r.Problems) < 2 {
 			t.Errorf("%+v", r)
 		}

@@ -52,7 +52,7 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 	}
 
 	r := monitor.Report{Running: time.Since(c.cfg.Daemon.Started), Lacks: map[string]string{}}
-	r.New = slices.ContainsFunc(f.Status.Peers, func(peer admin.PeerInfo) bool {
+	r.New = slices.ContainsFunc(f.Status.Peers, func(peer adminapi.PeerInfo) bool {
 		return peer.Self && c.cfg.Daemon.Started.Sub(peer.Joined).Abs() < joinTime
 	})
 	for _, pod := range status.Exposed(pods) {
@@ -72,7 +72,7 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 }
 
 // remember notes where pods and volumes are, and returns the pods. Every peer does, because the judge may be what fails.
-func (c *Collector) remember(peers []admin.PeerInfo) ([]*corev1.Pod, error) {
+func (c *Collector) remember(peers []adminapi.PeerInfo) ([]*corev1.Pod, error) {
 	core := c.cfg.Informers.Core().V1()
 	pods, err := core.Pods().Lister().List(labels.Everything())
 	volumes, err2 := core.PersistentVolumes().Lister().List(labels.Everything())
@@ -98,7 +98,7 @@ func (c *Collector) addressFacts() status.Address {
 }
 
 // publicPorts are the ports that are open at this peer's public address although nobody asked for it.
-func (c *Collector) publicPorts(pods []*corev1.Pod) []admin.Problem {
+func (c *Collector) publicPorts(pods []*corev1.Pod) []adminapi.Problem {
 	self := c.cfg.Daemon.Name
 	services, _ := c.cfg.Informers.Core().V1().Services().Lister().List(labels.Everything()) // a cache has no errors
 	services = slices.DeleteFunc(services, status.ChoosesItsAddresses)
@@ -117,8 +117,8 @@ func (c *Collector) publicPorts(pods []*corev1.Pod) []admin.Problem {
 }
 
 // Shared is what any peer can see.
-func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]admin.Problem, bool) {
-	var volumes []admin.Problem
+func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]adminapi.Problem, bool) {
+	var volumes []adminapi.Problem
 	var asking sync.WaitGroup
 	asking.Go(func() { volumes = c.cfg.Parts.Volumes(ctx) })
 	quorum := c.hasQuorum(ctx)
@@ -143,10 +143,10 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 		found = append(found, c.diverged(ctx, h.Digests)...)
 	}
 	if err != nil {
-		found = append(found, admin.Problem{
-			ID: "cluster/objects", Early: admin.Hidden,
+		found = append(found, adminapi.Problem{
+			ID: "cluster/objects", Early: adminapi.Hidden,
 			What: fmt.Sprintf("not all objects can be read on %s: %v", c.cfg.Daemon.Name, err),
-			Do:   admin.ReadLog(c.cfg.Daemon.Name),
+			Do:   adminapi.ReadLog(c.cfg.Daemon.Name),
 		})
 	}
 	asking.Wait()

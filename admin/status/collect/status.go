@@ -21,13 +21,13 @@ import (
 
 // Judge knows the problems of the site. [monitor.Monitor] is one.
 type Judge interface {
-	Status(ctx context.Context) (problems, remarks []admin.Problem)
+	Status(ctx context.Context) (problems, remarks []adminapi.Problem)
 }
 
 // Status sums up what this peer knows; it works without quorum too.
-func (c *Collector) Status(ctx context.Context, judge Judge) admin.Status {
+func (c *Collector) Status(ctx context.Context, judge Judge) adminapi.Status {
 	var asking sync.WaitGroup
-	var problems, remarks []admin.Problem
+	var problems, remarks []adminapi.Problem
 	var engine string
 	asking.Go(func() { problems, remarks = judge.Status(ctx) })
 	asking.Go(func() { engine, _ = c.engineStatus(ctx) })
@@ -45,8 +45,8 @@ func (c *Collector) Status(ctx context.Context, judge Judge) admin.Status {
 	s.Digest, s.Revision, unread = c.cfg.Store.Digest(0)
 	asking.Wait()
 	s.Engine, s.Problems, s.Remarks = engine, problems, remarks
-	for _, p := range (status.Facts{Status: admin.Status{Peer: s.Peer}, State: unread}).Own() {
-		if !slices.ContainsFunc(s.Problems, func(judged admin.Problem) bool { return judged.ID == p.ID }) {
+	for _, p := range (status.Facts{Status: adminapi.Status{Peer: s.Peer}, State: unread}).Own() {
+		if !slices.ContainsFunc(s.Problems, func(judged adminapi.Problem) bool { return judged.ID == p.ID }) {
 			s.Problems = append(s.Problems, p.WithObject())
 		}
 	}
@@ -64,11 +64,11 @@ func (c *Collector) Status(ctx context.Context, judge Judge) admin.Status {
 	return s
 }
 
-func (c *Collector) volumeRisks(peers int) []admin.Risk {
+func (c *Collector) volumeRisks(peers int) []adminapi.Risk {
 	core := c.cfg.Informers.Core().V1()
 	volumes, err := core.PersistentVolumes().Lister().List(labels.Everything())
 	if err != nil {
-		return []admin.Risk{{What: "it is not known which volumes are local: " + err.Error()}}
+		return []adminapi.Risk{{What: "it is not known which volumes are local: " + err.Error()}}
 	}
 	claims := core.PersistentVolumeClaims().Lister()
 	risks := status.LocalVolumes(volumes, claims)
@@ -79,9 +79,9 @@ func (c *Collector) volumeRisks(peers int) []admin.Risk {
 }
 
 // summary is the part of a status that is known at once.
-func (c *Collector) summary() admin.Status {
+func (c *Collector) summary() adminapi.Status {
 	raft := c.cfg.Store.Status()
-	s := admin.Status{
+	s := adminapi.Status{
 		Peer: c.cfg.Daemon.Name, Version: c.cfg.Daemon.Version, Leader: raft.Leader, Term: raft.Term, Missing: raft.Missing,
 		Peers: c.cfg.Roster.Info(), Network: c.cfg.Network.Backend(),
 	}
@@ -117,7 +117,7 @@ func (c *Collector) engineStatus(ctx context.Context) (name string, e status.Eng
 }
 
 // pods counts what the local copy of the API says, so also on an island.
-func (c *Collector) pods(ctx context.Context) admin.Pods {
+func (c *Collector) pods(ctx context.Context) adminapi.Pods {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	pods, err := c.cfg.Informers.Core().V1().Pods().Lister().List(labels.Everything())

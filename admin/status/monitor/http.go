@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	prefix = admin.Prefix + "problems/"
+	prefix = adminapi.Prefix + "problems/"
 	// maxBody is room for some thousand problems.
 	maxBody = 16 << 20
 )

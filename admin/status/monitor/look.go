@@ -73,7 +73,7 @@ func (m *Monitor) look(ctx context.Context, site Site, q question) (s sight, new
 	for _, p := range site.Peers {
 		r, asked := replies()[p.Name]
 		switch {
-		case p.Witness && p.State == admin.Alive:
+		case p.Witness && p.State == adminapi.Alive:
 			s.peers[p.Name] = forever
 		case !asked:
 			s.peers[p.Name] = 0
@@ -95,18 +95,18 @@ func (m *Monitor) look(ctx context.Context, site Site, q question) (s sight, new
 }
 
 // unreported is the problem of a peer that lives and does not say how it is.
-func unreported(p admin.PeerInfo, err error) admin.Problem {
+func unreported(p adminapi.PeerInfo, err error) adminapi.Problem {
 	if errors.Is(err, errOlder) {
-		return admin.Problem{
-			ID: admin.PeerID(p.Name, "report"), Severity: admin.Remark,
+		return adminapi.Problem{
+			ID: adminapi.PeerID(p.Name, "report"), Severity: adminapi.Remark,
 			What: fmt.Sprintf("peer %s has an older rookery (%s), which does not report its problems to the other peers",
 				p.Name, p.Version),
 			Do: "run `rookery status` there, or update it: `rookery upgrade`",
 		}
 	}
-	return admin.Problem{
-		ID: admin.PeerID(p.Name, "report"), Early: admin.Hidden, Patience: time.Minute,
-		What: fmt.Sprintf("peer %s is up, but does not report its health: %v", p.Name, err), Do: admin.ReadLog(p.Name),
+	return adminapi.Problem{
+		ID: adminapi.PeerID(p.Name, "report"), Early: adminapi.Hidden, Patience: time.Minute,
+		What: fmt.Sprintf("peer %s is up, but does not report its health: %v", p.Name, err), Do: adminapi.ReadLog(p.Name),
 	}
 }
 

@@ -25,7 +25,7 @@ func (m *Monitor) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	count, since := descriptions()
-	counts := map[string]float64{admin.Critical: 0, admin.Warning: 0, admin.Remark: 0}
+	counts := map[string]float64{adminapi.Critical: 0, adminapi.Warning: 0, adminapi.Remark: 0}
 	for _, p := range current.Problems {
 		if !p.Pending && p.Ended.IsZero() {
 			counts[p.Severity]++

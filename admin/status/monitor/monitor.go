@@ -28,7 +28,7 @@ const (
 
 // Site is who is there, as this peer sees it.
 type Site struct {
-	Peers  []admin.PeerInfo
+	Peers  []adminapi.PeerInfo
 	Leader string // empty: there is none
 	Term   uint64
 }
@@ -64,7 +64,7 @@ type Config struct {
 	// Own finds what only this peer can see; thorough: a person waits for it, and nothing old will do.
 	Own func(ctx context.Context, thorough bool) Report
 	// Shared finds what any peer can see, and whether there is a quorum. heard blocks until the peers have answered.
-	Shared func(ctx context.Context, heard func() Heard) (found []admin.Problem, quorum bool)
+	Shared func(ctx context.Context, heard func() Heard) (found []adminapi.Problem, quorum bool)
 	// Lags are the ages of the copies of this peer's volumes, by volume and peer, from memory.
 	Lags func() map[string]map[string]time.Duration
 	// Remote tells how to reach a peer.
@@ -74,7 +74,7 @@ type Config struct {
 
 // Report is what a peer says of itself.
 type Report struct {
-	Problems []admin.Problem `json:"problems,omitempty"`
+	Problems []adminapi.Problem `json:"problems,omitempty"`
 	// Lacks has, by "namespace/name" of a pod of another peer, why this one could not start it without a registry.
 	Lacks map[string]string `json:"lacks,omitempty"`
 	// Running is how long its daemon has run. New: it has joined with this start, so nothing was there before.
@@ -89,12 +89,12 @@ type Report struct {
 
 // verdict is the problems of the site after one look.
 type verdict struct {
-	Judge    string          `json:"judge"`
-	Term     uint64          `json:"term"`
-	Serial   uint64          `json:"serial"` // rises with each look, also over a change of the judge
-	Quorum   bool            `json:"quorum"`
-	At       time.Time       `json:"at"`
-	Problems []admin.Problem `json:"problems,omitempty"`
+	Judge    string             `json:"judge"`
+	Term     uint64             `json:"term"`
+	Serial   uint64             `json:"serial"` // rises with each look, also over a change of the judge
+	Quorum   bool               `json:"quorum"`
+	At       time.Time          `json:"at"`
+	Problems []adminapi.Problem `json:"problems,omitempty"`
 }
 
 func (v verdict) after(other verdict) bool {
@@ -103,7 +103,7 @@ func (v verdict) after(other verdict) bool {
 
 // differs tells whether two verdicts differ in more than their words, or in a story.
 func (v verdict) differs(other verdict) bool {
-	return v.Judge != other.Judge || v.Quorum != other.Quorum || !slices.EqualFunc(v.Problems, other.Problems, func(a, b admin.Problem) bool {
+	return v.Judge != other.Judge || v.Quorum != other.Quorum || !slices.EqualFunc(v.Problems, other.Problems, func(a, b adminapi.Problem) bool {
 		return a.ID == b.ID && a.Severity == b.Severity && a.Pending == b.Pending && a.Ended.IsZero() == b.Ended.IsZero() &&
 			a.Story == b.Story
 	})
@@ -167,7 +167,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 // line is the peers in the order in which they judge: the leader, then those that live, by name.
 func line(site Site) (names []string) {
 	for _, p := range site.Peers {
-		if !p.Witness && (p.State == admin.Alive || p.State == admin.Suspect) {
+		if !p.Witness && (p.State == adminapi.Alive || p.State == adminapi.Suspect) {
 			names = append(names, p.Name)
 		}
 	}
@@ -188,11 +188,11 @@ func (m *Monitor) judges(site Site) bool {
 }
 
 // Status has the judge look now, and returns what lasts. If the judge does not answer, this peer looks itself.
-func (m *Monitor) Status(ctx context.Context) (problems, remarks []admin.Problem) {
+func (m *Monitor) Status(ctx context.Context) (problems, remarks []adminapi.Problem) {
 	for _, p := range m.fresh(ctx).Problems {
 		switch p = p.WithObject(); { // the judge may be of an earlier version
 		case !p.Ended.IsZero():
-		case p.Severity == admin.Remark:
+		case p.Severity == adminapi.Remark:
 			remarks = append(remarks, p)
 		default:
 			problems = append(problems, p)
@@ -226,13 +226,13 @@ func (m *Monitor) lookNow(ctx context.Context) verdict {
 
 // Problems are those that are raised, from memory; they are without pending ones and remarks. known is false until
 // there was a verdict.
-func (m *Monitor) Problems() (problems []admin.Problem, known bool) {
+func (m *Monitor) Problems() (problems []adminapi.Problem, known bool) {
 	problems, known = m.WithEndings()
-	return slices.DeleteFunc(problems, func(p admin.Problem) bool { return p.Ends != "" }), known
+	return slices.DeleteFunc(problems, func(p adminapi.Problem) bool { return p.Ends != "" }), known
 }
 
 // WithEndings is [Monitor.Problems], and the remarks that tell how some have ended.
-func (m *Monitor) WithEndings() (problems []admin.Problem, known bool) {
+func (m *Monitor) WithEndings() (problems []adminapi.Problem, known bool) {
 	current, _ := m.verdicts()
 	for _, p := range current.Problems {
 		if raised(p) || p.Ends != "" {

@@ -32,10 +32,10 @@ const (
 type sight struct {
 	now    time.Duration // by a clock that nobody sets
 	wall   time.Time
-	found  []admin.Problem
+	found  []adminapi.Problem
 	quorum bool
 	judge  string
-	roster []admin.PeerInfo
+	roster []adminapi.PeerInfo
 	// peers are all that have a record. It has 0 for one that has not reported, else how long ago its daemon came back.
 	peers map[string]time.Duration
 }
@@ -44,7 +44,7 @@ type sight struct {
 type tracker map[string]*tracked
 
 type tracked struct {
-	admin.Problem
+	adminapi.Problem
 	first, last time.Duration // when it was found
 	mild        time.Duration // when it was last found not to be critical
 	raised      bool          // it has lasted for its patience, and alerts know of it
@@ -60,11 +60,11 @@ func trackerOf(v verdict, now time.Duration) tracker {
 }
 
 // raised tells whether a problem of a verdict is one for alerts and for the history.
-func raised(p admin.Problem) bool { return !p.Pending && p.Severity != admin.Remark }
+func raised(p adminapi.Problem) bool { return !p.Pending && p.Severity != adminapi.Remark }
 
 // see takes a look in, and returns the problems that are to be shown, the gravest first. Those that were raised and are
 // not found any more stay for a while, with Ended set.
-func (t tracker) see(s sight) (all []admin.Problem) {
+func (t tracker) see(s sight) (all []adminapi.Problem) {
 	found := map[string]bool{}
 	for _, p := range s.found {
 		if p = complete(p); !found[p.ID] {
@@ -77,7 +77,7 @@ func (t tracker) see(s sight) (all []admin.Problem) {
 		e.raised = e.raised || !found[id] && e.Displaced > 0 && e.last-e.first >= defaultPatience
 		switch {
 		case found[id]:
-		case e.Ends != "" && s.now-e.first < endingTime && !found[e.Ends] && !found[admin.PeerID(e.Object.Name, admin.Away)]:
+		case e.Ends != "" && s.now-e.first < endingTime && !found[e.Ends] && !found[adminapi.PeerID(e.Object.Name, adminapi.Away)]:
 		case e.raised && (e.Ended.IsZero() || s.blind(id)):
 			e.Ended, e.last = s.wall, s.now
 			if end := status.Ending(e.Problem, s.roster); end.ID != "" && t[end.ID] == nil {
@@ -99,37 +99,37 @@ func (t tracker) see(s sight) (all []admin.Problem) {
 }
 
 // complete fills in the defaults of a problem, and bounds it.
-func complete(p admin.Problem) admin.Problem {
+func complete(p adminapi.Problem) adminapi.Problem {
 	p.What, p.Story = printable.Cut(p.What, maxText), printable.Cut(p.Story, maxText)
 	p.Redacted = printable.Cut(p.Redacted, maxText)
-	p.ID, p.Severity, p.Patience = cmp.Or(p.ID, p.What), cmp.Or(p.Severity, admin.Warning), cmp.Or(p.Patience, defaultPatience)
+	p.ID, p.Severity, p.Patience = cmp.Or(p.ID, p.What), cmp.Or(p.Severity, adminapi.Warning), cmp.Or(p.Patience, defaultPatience)
 	return p.WithObject()
 }
 
-func (t tracker) note(p admin.Problem, s sight) {
+func (t tracker) note(p adminapi.Problem, s sight) {
 	e := t[p.ID]
 	if e == nil {
-		e = &tracked{Problem: admin.Problem{Since: s.wall}, first: s.now}
+		e = &tracked{Problem: adminapi.Problem{Since: s.wall}, first: s.now}
 		t[p.ID] = e
 	}
-	if p.Severity != admin.Critical {
+	if p.Severity != adminapi.Critical {
 		e.mild = s.now
-	} else if e.raised && e.Severity == admin.Warning && p.Early != "" && s.now-e.mild < p.Patience {
-		p.Severity = admin.Warning // what is usual while pods start, as after an undo, needs its patience here too
+	} else if e.raised && e.Severity == adminapi.Warning && p.Early != "" && s.now-e.mild < p.Patience {
+		p.Severity = adminapi.Warning // what is usual while pods start, as after an undo, needs its patience here too
 	}
 	p.Since, p.Displaced = e.Since, max(p.Displaced, e.Displaced)
 	e.Problem, e.last = p, s.now
-	e.raised = e.raised && p.Severity != admin.Remark
+	e.raised = e.raised && p.Severity != adminapi.Remark
 }
 
 // blame puts under the story of a failed peer what the peers report of themselves, which [status.Incidents] does not see.
 func (t tracker) blame(s sight) {
 	for peer := range s.peers {
-		of := admin.PeerID(peer, "")
-		if quorum, fenced := t[admin.QuorumID], t[of+"fenced"]; quorum != nil && quorum.Story != "" && fenced != nil {
+		of := adminapi.PeerID(peer, "")
+		if quorum, fenced := t[adminapi.QuorumID], t[of+"fenced"]; quorum != nil && quorum.Story != "" && fenced != nil {
 			fenced.Cause = quorum.ID
 		}
-		if unfit := t[of+admin.Unfit]; unfit != nil && unfit.Story != "" {
+		if unfit := t[of+adminapi.Unfit]; unfit != nil && unfit.Story != "" {
 			own := []string{of + "fenced", of + "node", of + "report", "alerts/file/" + peer}
 			for id, e := range t {
 				if slices.Contains(own, id) || strings.HasPrefix(id, of+"trial/") {
@@ -137,7 +137,7 @@ func (t tracker) blame(s sight) {
 				}
 			}
 		}
-		if away := t[of+admin.Away]; away != nil && away.Story != "" && t["backup/on/"+peer] != nil {
+		if away := t[of+adminapi.Away]; away != nil && away.Story != "" && t["backup/on/"+peer] != nil {
 			for _, id := range []string{"backup/on/" + peer, "backup/schedule"} {
 				if t[id] != nil {
 					t[id].Cause = away.ID
@@ -166,13 +166,13 @@ func (t tracker) raise(s sight) {
 			waits = waits || s.now-cause.first < cause.Patience
 		}
 		over := s.now - e.first - e.Patience
-		e.raised = e.raised || e.Severity != admin.Remark && over >= 0 && (!waits || over >= longestWait)
+		e.raised = e.raised || e.Severity != adminapi.Remark && over >= 0 && (!waits || over >= longestWait)
 	}
 }
 
 // absence tells whether a problem is that machines do not answer.
 func absence(id string) bool {
-	return id == admin.QuorumID || strings.HasPrefix(id, "peer/") && strings.HasSuffix(id, "/"+admin.Away)
+	return id == adminapi.QuorumID || strings.HasPrefix(id, "peer/") && strings.HasSuffix(id, "/"+adminapi.Away)
 }
 
 // blind tells whether a problem could be there without having been found: then it has not ended.
@@ -181,7 +181,7 @@ func (s sight) blind(id string) bool {
 		return false
 	}
 	for peer, since := range s.peers {
-		if since < noticeTime && (peer == s.judge || strings.HasPrefix(id, admin.PeerID(peer, ""))) {
+		if since < noticeTime && (peer == s.judge || strings.HasPrefix(id, adminapi.PeerID(peer, ""))) {
 			return true
 		}
 	}
@@ -189,13 +189,13 @@ func (s sight) blind(id string) bool {
 }
 
 // shown is the problem as a verdict has it; false while it is hidden.
-func (e *tracked) shown(now time.Duration) (admin.Problem, bool) {
+func (e *tracked) shown(now time.Duration) (adminapi.Problem, bool) {
 	p, early := e.Problem, !e.raised && now-e.first < e.Patience
-	if early && e.Early == admin.Remark {
-		p.Severity = admin.Remark
+	if early && e.Early == adminapi.Remark {
+		p.Severity = adminapi.Remark
 	}
-	p.Pending, p.Patience, p.Early = !e.raised && p.Severity != admin.Remark, 0, ""
-	return p, !early || e.Early != admin.Hidden
+	p.Pending, p.Patience, p.Early = !e.raised && p.Severity != adminapi.Remark, 0, ""
+	return p, !early || e.Early != adminapi.Hidden
 }
 
 // due is how long it is until time alone changes a problem; zero: it does not.
@@ -204,7 +204,7 @@ func (t tracker) due(now time.Duration) (next time.Duration) {
 		left := e.first + e.Patience - now
 		if !e.Ended.IsZero() {
 			left = e.last + linger - now
-		} else if e.raised || e.Severity == admin.Remark {
+		} else if e.raised || e.Severity == adminapi.Remark {
 			continue
 		}
 		if left > 0 && (next == 0 || left < next) {
@@ -215,22 +215,22 @@ func (t tracker) due(now time.Duration) (next time.Duration) {
 }
 
 // graver orders problems: causes before what follows from them, and otherwise by severity.
-func graver(a, b admin.Problem) int {
-	rank := func(p admin.Problem) int {
+func graver(a, b adminapi.Problem) int {
+	rank := func(p adminapi.Problem) int {
 		ofPeer := func(part string) bool { return strings.HasPrefix(p.ID, "peer/") && strings.HasSuffix(p.ID, "/"+part) }
 		switch {
-		case ofPeer(admin.Unfit) && p.Severity == admin.Critical:
+		case ofPeer(adminapi.Unfit) && p.Severity == adminapi.Critical:
 			return -3
 		case absence(p.ID), ofPeer("forwarding"), ofPeer("diverged"):
 			return -2
-		case p.Severity == admin.Remark:
+		case p.Severity == adminapi.Remark:
 		case strings.HasPrefix(p.ID, "link/"), strings.Contains(p.ID, "/damaged/"), ofPeer("podman"), ofPeer("memorypressure"):
 			return -1
 		}
 		return 0
 	}
-	severity := func(p admin.Problem) int {
-		return slices.Index([]string{admin.Critical, admin.Warning, admin.Remark}, p.Severity)
+	severity := func(p adminapi.Problem) int {
+		return slices.Index([]string{adminapi.Critical, adminapi.Warning, adminapi.Remark}, p.Severity)
 	}
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(severity(a), severity(b)), cmp.Compare(a.ID, b.ID))
 }

@@ -66,13 +66,13 @@ func New(cfg Config) *Checker { return &Checker{cfg: cfg} }
 // peer, and from a pod on it: each peer on the pod network, one pod on each peer, the API's Service, and DNS; of each
 // IP family that the cluster has. The pod is an empty network namespace, attached as any pod is for as long as the
 // check takes.
-func (c *Checker) Check(ctx context.Context) []admin.Probe {
+func (c *Checker) Check(ctx context.Context) []adminapi.Probe {
 	self, pod := c.cfg.Self, "a pod on "+c.cfg.Self
 	records, err := c.cfg.Records()
 	if err != nil {
-		return []admin.Probe{{From: self, To: "the peers", What: "pod network", Failed: err.Error()}}
+		return []adminapi.Probe{{From: self, To: "the peers", What: "pod network", Failed: err.Error()}}
 	}
-	paths := make(chan []admin.Probe, 1)
+	paths := make(chan []adminapi.Probe, 1)
 	go func() { paths <- c.lookAtPaths(ctx) }()
 	pods, untried := c.podTargets()
 	targets := slices.Concat(c.peerTargets(records), pods, c.serviceTargets())
@@ -83,15 +83,15 @@ func (c *Checker) Check(ctx context.Context) []admin.Probe {
 		all = append(all, try(inside, pod, targets, dial)...)
 	})
 	if err != nil {
-		all = append(all, admin.Probe{From: pod, To: "everything", What: "pod network", Failed: err.Error()})
+		all = append(all, adminapi.Probe{From: pod, To: "everything", What: "pod network", Failed: err.Error()})
 	}
 	return slices.Concat(all, untried, <-paths)
 }
 
 // lookAtPaths says what packets get to the other peers.
-func (c *Checker) lookAtPaths(ctx context.Context) (all []admin.Probe) {
+func (c *Checker) lookAtPaths(ctx context.Context) (all []adminapi.Probe) {
 	for _, path := range c.cfg.Network.Paths(ctx, true) {
-		probe := admin.Probe{From: c.cfg.Self, To: path.Peer, What: "path", Failed: TooSmall(c.cfg.Settings, path)}
+		probe := adminapi.Probe{From: c.cfg.Self, To: path.Peer, What: "path", Failed: TooSmall(c.cfg.Settings, path)}
 		switch {
 		case path.Silent:
 			probe.Note = "its MTU is not known, as echo requests to " + path.To.String() + " are not answered"
@@ -125,13 +125,13 @@ func TooSmall(settings identity.Settings, path network.Path) string {
 }
 
 // try probes all targets at once.
-func try(ctx context.Context, from string, targets []target, dial network.Dial) []admin.Probe {
+func try(ctx context.Context, from string, targets []target, dial network.Dial) []adminapi.Probe {
 	ctx, cancel := context.WithTimeout(ctx, netTimeout)
 	defer cancel()
-	all := make([]admin.Probe, len(targets))
+	all := make([]adminapi.Probe, len(targets))
 	var wait sync.WaitGroup
 	for i, w := range targets {
-		all[i] = admin.Probe{From: from, To: w.to, What: w.what}
+		all[i] = adminapi.Probe{From: from, To: w.to, What: w.what}
 		wait.Go(func() {
 			if err := w.reach(ctx, dial); err != nil {
 				all[i].Failed = err.Error()

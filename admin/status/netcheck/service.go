@@ -17,18 +17,18 @@ import (
 )
 
 // Service is what this peer makes of a Service.
-func (c *Checker) Service(namespace, name string) (admin.Service, error) {
+func (c *Checker) Service(namespace, name string) (adminapi.Service, error) {
 	inf := c.cfg.Informers
 	svc, err := inf.Core().V1().Services().Lister().Services(namespace).Get(name)
 	if err != nil {
-		return admin.Service{}, err
+		return adminapi.Service{}, err
 	}
 	ofService := labels.SelectorFromSet(labels.Set{discoveryv1.LabelServiceName: name})
 	of, err := inf.Discovery().V1().EndpointSlices().Lister().EndpointSlices(namespace).List(ofService)
 	if err != nil {
-		return admin.Service{}, err
+		return adminapi.Service{}, err
 	}
-	out := admin.Service{Peer: c.cfg.Self, Addresses: addressesOf(svc)}
+	out := adminapi.Service{Peer: c.cfg.Self, Addresses: addressesOf(svc)}
 	ports, invalid := published.Of(svc)
 	for i, port := range svc.Spec.Ports {
 		text := fmt.Sprintf("%s %d/%s", port.Name, port.Port, port.Protocol)
@@ -50,12 +50,12 @@ func (c *Checker) Service(namespace, name string) (admin.Service, error) {
 				e.LeftOut = "probes do not reach peer " + e.Node
 			}
 			used = used || e.LeftOut == ""
-			out.Endpoints = append(out.Endpoints, admin.Endpoint{
+			out.Endpoints = append(out.Endpoints, adminapi.Endpoint{
 				Port: e.Port, Address: e.At.String(), Peer: e.Node, Pod: e.Pod, LeftOut: e.LeftOut,
 			})
 		}
 	}
-	slices.SortFunc(out.Endpoints, func(a, b admin.Endpoint) int {
+	slices.SortFunc(out.Endpoints, func(a, b adminapi.Endpoint) int {
 		return cmp.Or(cmp.Compare(a.Port, b.Port), cmp.Compare(a.Peer, b.Peer), cmp.Compare(a.Address, b.Address))
 	})
 	switch {
@@ -82,7 +82,7 @@ func (c *Checker) Service(namespace, name string) (admin.Service, error) {
 	return out, nil
 }
 
-func unready(e admin.Endpoint) bool { return e.LeftOut == services.NotReady }
+func unready(e adminapi.Endpoint) bool { return e.LeftOut == services.NotReady }
 
 // unpublished says which published ports do not lead to the Service on this peer.
 func (c *Checker) unpublished(svc *corev1.Service, invalid error) (notes []string) {

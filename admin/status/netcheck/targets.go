@@ -49,7 +49,7 @@ func (c *Checker) peerTargets(records []cluster.Peer) (targets []target) {
 
 // podTargets are one pod on each peer. The probes are of peers that have pods, none of which can
 // be tried.
-func (c *Checker) podTargets() (targets []target, untried []admin.Probe) {
+func (c *Checker) podTargets() (targets []target, untried []adminapi.Probe) {
 	pods, err1 := c.cfg.Informers.Core().V1().Pods().Lister().List(labels.Everything())
 	policies, err2 := c.cfg.Informers.Networking().V1().NetworkPolicies().Lister().List(labels.Everything())
 	if err := errors.Join(err1, err2); err != nil {
@@ -57,7 +57,7 @@ func (c *Checker) podTargets() (targets []target, untried []admin.Probe) {
 	}
 	for node, pod := range onePodEach(pods, policies, c.cfg.Alive) {
 		if pod == nil {
-			untried = append(untried, admin.Probe{
+			untried = append(untried, adminapi.Probe{
 				From: c.cfg.Self, To: "a pod on " + node, What: "pod", Untried: "network policies isolate all pods there",
 			})
 			continue
@@ -72,7 +72,7 @@ func (c *Checker) podTargets() (targets []target, untried []admin.Probe) {
 		}
 	}
 	slices.SortFunc(targets, func(a, b target) int { return cmp.Compare(a.to, b.to) })
-	slices.SortFunc(untried, func(a, b admin.Probe) int { return cmp.Compare(a.To, b.To) })
+	slices.SortFunc(untried, func(a, b adminapi.Probe) int { return cmp.Compare(a.To, b.To) })
 	return targets, untried
 }
 

@@ -11,33 +11,33 @@ type Loops struct {
 }
 
 // loops are those that have failed at their last try.
-func (c *Checker) loops() (all []admin.Problem) {
+func (c *Checker) loops() (all []adminapi.Problem) {
 	failed := func(last func() error, part, severity, what string) {
 		if last == nil {
 			return
 		}
 		if err := last(); err != nil {
 			problem := c.problem(part, severity, what+": "+err.Error(),
-				"it is retried automatically; if this lasts, run `rookery check` and "+admin.ReadLog(c.cfg.Self))
-			problem.Early = admin.Hidden
+				"it is retried automatically; if this lasts, run `rookery check` and "+adminapi.ReadLog(c.cfg.Self))
+			problem.Early = adminapi.Hidden
 			all = append(all, problem)
 		}
 	}
 	l := c.cfg.Loops
 	if c.cfg.Leader() != "" { // else no write works, and that is told
-		failed(l.Node, "node", admin.Warning, "its Node cannot be written, so it gets no pods")
-		failed(l.Volumes, "volumes", admin.Warning, "volumes cannot be set up or updated")
+		failed(l.Node, "node", adminapi.Warning, "its Node cannot be written, so it gets no pods")
+		failed(l.Volumes, "volumes", adminapi.Warning, "volumes cannot be set up or updated")
 	}
-	failed(l.GossipKey, "gossip-key", admin.Warning, "the cluster's new gossip key cannot be stored")
-	failed(l.Services, "services", admin.Critical, "the nftables rules of Services cannot be written")
-	failed(l.Policies, "policies", admin.Critical, "the nftables rules of NetworkPolicies cannot be written")
-	failed(l.ClientTunnel, "client-tunnel", admin.Warning,
+	failed(l.GossipKey, "gossip-key", adminapi.Warning, "the cluster's new gossip key cannot be stored")
+	failed(l.Services, "services", adminapi.Critical, "the nftables rules of Services cannot be written")
+	failed(l.Policies, "policies", adminapi.Critical, "the nftables rules of NetworkPolicies cannot be written")
+	failed(l.ClientTunnel, "client-tunnel", adminapi.Warning,
 		"the tunnel that keeps the addresses of published ports' clients is not set up")
-	failed(l.AppArmor, "apparmor", admin.Warning,
+	failed(l.AppArmor, "apparmor", adminapi.Warning,
 		"processes in containers with allowPrivilegeEscalation: false cannot signal each other")
-	failed(l.ACMEDNS, "acme-dns", admin.Warning, "no certificate could be ordered by DNS-01")
-	failed(l.Usage, "usage", admin.Warning, "the usage history of pods cannot be saved")
-	failed(l.Crashes, "crashes", admin.Warning, "the logs of crashed containers cannot be saved")
-	failed(l.Announcements, "announcements", admin.Warning, "addresses on the LAN are not announced")
+	failed(l.ACMEDNS, "acme-dns", adminapi.Warning, "no certificate could be ordered by DNS-01")
+	failed(l.Usage, "usage", adminapi.Warning, "the usage history of pods cannot be saved")
+	failed(l.Crashes, "crashes", adminapi.Warning, "the logs of crashed containers cannot be saved")
+	failed(l.Announcements, "announcements", adminapi.Warning, "addresses on the LAN are not announced")
 	return all
 }

@@ -58,7 +58,7 @@ type Prober interface {
 type Ports struct {
 	DNS     func() []dnsserver.Unserved
 	Ingress func() []ingress.Fault
-	Kubelet func() *admin.Problem
+	Kubelet func() *adminapi.Problem
 	// Published may be nil.
 	Published func() []services.Unserved
 	// Masqueraded are the peers whose pods do not see the clients of published ports, and PublishedOn the Services
@@ -101,7 +101,7 @@ type Config struct {
 	Firewall func(ctx context.Context, pods netip.Prefix) network.Feature
 	Backups  func() []schedule.Problem
 	// More are the parts that word their problems themselves.
-	More []func() []admin.Problem
+	More []func() []adminapi.Problem
 }
 
 // Checker asks the parts. Its methods may be called concurrently.
@@ -124,7 +124,7 @@ func New(cfg Config) *Checker {
 }
 
 // Problems are those that the parts know themselves. thorough: a person waits, and nothing old will do.
-func (c *Checker) Problems(ctx context.Context, thorough bool) []admin.Problem {
+func (c *Checker) Problems(ctx context.Context, thorough bool) []adminapi.Problem {
 	all := slices.Concat(c.loops(), c.ports(), c.published(), c.signIns(), c.disks(), c.unenforced(), c.trial(), c.paths(ctx),
 		c.conflicts(), c.forwarding(ctx), c.firewall(ctx, thorough), c.strays(), c.clones(), c.keys(), c.backups(),
 		c.masqueraded(), c.overlaps(), c.standIns(), c.upstreams(), c.shutdownDelay())
@@ -134,18 +134,18 @@ func (c *Checker) Problems(ctx context.Context, thorough bool) []admin.Problem {
 	return all
 }
 
-func (c *Checker) problem(part, severity, what, do string) admin.Problem {
-	return admin.OnPeer(c.cfg.Self, part, severity, what, do)
+func (c *Checker) problem(part, severity, what, do string) adminapi.Problem {
+	return adminapi.OnPeer(c.cfg.Self, part, severity, what, do)
 }
 
 // strays are machines that run as peers, and are none.
-func (c *Checker) strays() (all []admin.Problem) {
+func (c *Checker) strays() (all []adminapi.Problem) {
 	if c.cfg.Leader() == "" { // this peer may lack the record of one that has joined
 		return nil
 	}
 	for _, s := range c.cfg.Strays() {
-		all = append(all, admin.Problem{
-			ID: "stray/" + s.Address.String(), Severity: admin.Critical,
+		all = append(all, adminapi.Problem{
+			ID: "stray/" + s.Address.String(), Severity: adminapi.Critical,
 			What: fmt.Sprintf("the machine %s still runs as the peer %s, which was removed, or lost before a restore: "+
 				"its pods may run twice, with their own data", s.Address, s.Name),
 			Do: fmt.Sprintf("stop rookery on %s, save what you need of its volumes, and run `rookery reset` there; "+
@@ -156,13 +156,13 @@ func (c *Checker) strays() (all []admin.Problem) {
 }
 
 // clones are machines that have tried to run as this peer.
-func (c *Checker) clones() (all []admin.Problem) {
+func (c *Checker) clones() (all []adminapi.Problem) {
 	if c.cfg.Clones == nil {
 		return nil
 	}
 	for _, at := range c.cfg.Clones() {
-		all = append(all, admin.Problem{
-			ID: "clone/" + at.String(), Severity: admin.Warning,
+		all = append(all, adminapi.Problem{
+			ID: "clone/" + at.String(), Severity: adminapi.Warning,
 			What: fmt.Sprintf("the machine %s is a clone of the peer %s, with the same keys: it runs no pods", at, c.cfg.Self),
 			Do:   fmt.Sprintf("stop rookery on %s, and run `rookery reset` there; then it can join under another name", at),
 		})
@@ -171,7 +171,7 @@ func (c *Checker) clones() (all []admin.Problem) {
 }
 
 // keys says that Secrets cannot be read here.
-func (c *Checker) keys() []admin.Problem {
+func (c *Checker) keys() []adminapi.Problem {
 	name := c.cfg.Keys.Missing()
 	if name == "" {
 		return nil
@@ -179,47 +179,47 @@ func (c *Checker) keys() []admin.Problem {
 	if err := c.cfg.Keys.Unreadable(); err != nil {
 		name += fmt.Sprintf(" (%v)", err)
 	}
-	return []admin.Problem{{
-		ID: admin.PeerID(c.cfg.Self, "keys"), Severity: admin.Critical,
+	return []adminapi.Problem{{
+		ID: adminapi.PeerID(c.cfg.Self, "keys"), Severity: adminapi.Critical,
 		What: fmt.Sprintf("Secrets cannot be read on %s: it does not have their key %s", c.cfg.Self, name),
 		Do: fmt.Sprintf("start or reconnect another peer, which has it; "+
 			"or copy your saved keys to %s, and restart rookery there", c.cfg.Keys.Path()),
 	}}
 }
 
-func (c *Checker) backups() (all []admin.Problem) {
+func (c *Checker) backups() (all []adminapi.Problem) {
 	for _, p := range c.cfg.Backups() {
-		problem := admin.Problem{ID: p.ID, What: p.What, Do: p.Do, Patience: p.Patience}
+		problem := adminapi.Problem{ID: p.ID, What: p.What, Do: p.Do, Patience: p.Patience}
 		if p.Hidden {
-			problem.Early = admin.Hidden
+			problem.Early = adminapi.Hidden
 		}
 		if p.Critical {
-			problem.Severity = admin.Critical
+			problem.Severity = adminapi.Critical
 		}
 		all = append(all, problem)
 	}
 	return all
 }
 
-func (c *Checker) disks() (all []admin.Problem) {
+func (c *Checker) disks() (all []adminapi.Problem) {
 	self, _ := c.cfg.Member(c.cfg.Self)
 	if f := c.cfg.DataDirAtRest(c.cfg.DataDir); f.Level != check.OK && !self.Full { // else every peer sees it
-		all = append(all, c.problem("disk", admin.Critical, f.What+": "+f.Found, f.Cure))
+		all = append(all, c.problem("disk", adminapi.Critical, f.What+": "+f.Found, f.Cure))
 	}
 	for i, d := range c.cfg.Agent.Damage() {
-		all = append(all, c.problem(fmt.Sprint("storage/", i), admin.Warning,
+		all = append(all, c.problem(fmt.Sprint("storage/", i), adminapi.Warning,
 			"Podman's storage was damaged: "+d.What+"; "+d.Done, d.Cure))
 	}
 	return all
 }
 
 // trial has what the trial pod could not do.
-func (c *Checker) trial() (all []admin.Problem) {
+func (c *Checker) trial() (all []adminapi.Problem) {
 	for _, step := range c.cfg.Agent.Tried().Failed() {
-		problem := c.problem("trial/"+step.Name, admin.Warning, step.Found,
+		problem := c.problem("trial/"+step.Name, adminapi.Warning, step.Found,
 			step.Cure+"; then try again there: `rookery check --pod`")
 		if step.Fatal {
-			problem.Severity, problem.What = admin.Critical, problem.What+". It takes no new pods"
+			problem.Severity, problem.What = adminapi.Critical, problem.What+". It takes no new pods"
 		}
 		all = append(all, problem)
 	}
@@ -227,7 +227,7 @@ func (c *Checker) trial() (all []admin.Problem) {
 }
 
 // unenforced are the limits that this machine's kernel lacks.
-func (c *Checker) unenforced() []admin.Problem {
+func (c *Checker) unenforced() []adminapi.Problem {
 	u := c.cfg.Unenforced()
 	if u == (runtime.Unenforced{}) {
 		return nil

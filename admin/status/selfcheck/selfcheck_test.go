@@ -15,7 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/network"
 )
 
-func ids(problems []admin.Problem) string {
+func ids(problems []adminapi.Problem) string {
 	var all []string
 	for _, p := range problems {
 		all = append(all, strings.TrimPrefix(p.ID, "peer/h1/"))
@@ -69,7 +69,7 @@ func TestAnOverdueBackupIsHiddenAtFirst(t *testing.T) {
 	c := New(Config{Backups: func() []schedule.Problem {
 		return []schedule.Problem{{Hidden: true, Patience: time.Hour}, {}}
 	}})
-	if got := c.backups(); got[0].Early != admin.Hidden || got[0].Patience != time.Hour || got[1].Early != "" {
+	if got := c.backups(); got[0].Early != adminapi.Hidden || got[0].Patience != time.Hour || got[1].Early != "" {
 		t.Errorf("%+v", got)
 	}
 }

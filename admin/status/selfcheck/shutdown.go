@@ -7,11 +7,11 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
-	"github.com/rundigitalplatform/rookery/peer/power/shutdown"
+	"github.com/rundigitalplatform/rookery/configs"
 )
 
 // shutdownDelay reports that logind would not wait for the grace period of one of this peer's pods.
-func (c *Checker) shutdownDelay() []admin.Problem {
+func (c *Checker) shutdownDelay() []adminapi.Problem {
 	if c.cfg.ShutdownDelay == nil {
 		return nil
 	}
@@ -19,14 +19,14 @@ func (c *Checker) shutdownDelay() []admin.Problem {
 	pods, _ := c.cfg.Pods.List(labels.Everything()) // a cache has no errors
 	for _, pod := range pods {
 		if seconds := pod.Spec.TerminationGracePeriodSeconds; pod.Spec.NodeName == c.cfg.Self && seconds != nil {
-			longest = max(longest, time.Duration(min(*seconds, int64(shutdown.MaxGrace.Seconds())))*time.Second)
+			longest = max(longest, time.Duration(min(*seconds, int64(configs.MaxGrace.Seconds())))*time.Second)
 		}
 	}
 	if delay == 0 || delay >= longest {
 		return nil
 	}
-	return []admin.Problem{c.problem("shutdown", admin.Remark,
+	return []adminapi.Problem{c.problem("shutdown", adminapi.Remark,
 		fmt.Sprintf("systemd delays a reboot for %s, but pods may need %s to stop", delay, longest),
 		fmt.Sprintf("write [Login] and InhibitDelayMaxSec=%.0f into /etc/systemd/logind.conf.d/zz-rookery.conf there, "+
-			"then run `systemctl kill -s HUP systemd-logind` and `systemctl restart rookery`", shutdown.Delay.Seconds()))}
+			"then run `systemctl kill -s HUP systemd-logind` and `systemctl restart rookery`", configs.ShutdownDelay.Seconds()))}
 }

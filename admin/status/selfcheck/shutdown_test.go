@@ -8,7 +8,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/rundigitalplatform/rookery/peer/power/shutdown"
+	"github.com/rundigitalplatform/rookery/configs"
 )
 
 func TestAShortShutdownDelayIsReported(t *testing.T) {
@@ -22,7 +22,7 @@ func TestAShortShutdownDelayIsReported(t *testing.T) {
 		{5 * time.Second, "h1", 5, 0},
 		{5 * time.Second, "h2", 60, 0},
 		{0, "h1", 60, 0}, // without logind
-		{shutdown.Delay, "h1", 3600, 0},
+		{configs.ShutdownDelay, "h1", 3600, 0},
 	} {
 		pods := cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
 		pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: tt.node, TerminationGracePeriodSeconds: &tt.grace}}

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
@@ -24,9 +24,9 @@ var errTooOld = errors.New("a peer is too old to act on a single container: upgr
 
 // order has the peer of a container carry out a verb, and does not wait. It returns the order's ID, which is empty if
 // there is nothing to wait for.
-func (p *Project) order(ctx context.Context, c Container, verb podoptions.Verb, request orderwire.Request) (string, error) {
+func (p *Project) order(ctx context.Context, c Container, verb podoptions.Verb, request dockerwire.OrderRequest) (string, error) {
 	request.Container, request.UID = c.Container, c.pod.UID
-	answer, err := p.post(ctx, orderwire.Path(p.Namespace, c.Pod, verb), request)
+	answer, err := p.post(ctx, dockerwire.OrderPath(p.Namespace, c.Pod, verb), request)
 	if err != nil && !apierrors.IsNotFound(err) { // the successor of a pod that is gone is ordered when it is seen
 		return "", fmt.Errorf("%s container %s: %w", verb, c.Name, err)
 	}
@@ -36,7 +36,7 @@ func (p *Project) order(ctx context.Context, c Container, verb podoptions.Verb, 
 // orderAnew has the cluster start the containers of a workload in new pods, and does not wait.
 func (p *Project) orderAnew(ctx context.Context, w *workload, verb podoptions.Verb, timeout *int64) error {
 	p.announce([]*workload{w}, "Starting")
-	_, err := p.post(ctx, orderwire.WorkloadPath(p.Namespace, w.kind, w.Name, verb), orderwire.Request{UID: w.UID, Timeout: timeout})
+	_, err := p.post(ctx, dockerwire.WorkloadOrderPath(p.Namespace, w.kind, w.Name, verb), dockerwire.OrderRequest{UID: w.UID, Timeout: timeout})
 	if err != nil {
 		return fmt.Errorf("%s container %s: %w", verb, w.firstName(), err)
 	}
@@ -44,7 +44,7 @@ func (p *Project) orderAnew(ctx context.Context, w *workload, verb podoptions.Ve
 }
 
 // post sends an order. Its error is NotFound only if the object is gone.
-func (p *Project) post(ctx context.Context, path string, request orderwire.Request) (answer orderwire.Answer, _ error) {
+func (p *Project) post(ctx context.Context, path string, request dockerwire.OrderRequest) (answer dockerwire.OrderAnswer, _ error) {
 	post := p.api.CoreV1().RESTClient().Post().AbsPath(path).
 		SetHeader("Content-Type", "application/json").SetHeader("Accept", "application/json").Body([]byte(jsonOf(request)))
 	if p.client.DryRun {
@@ -69,7 +69,7 @@ func (p *Project) post(ctx context.Context, path string, request orderwire.Reque
 type orders struct {
 	*Project
 	verb    podoptions.Verb
-	request orderwire.Request
+	request dockerwire.OrderRequest
 
 	mu    sync.Mutex
 	given map[place]receipt
@@ -84,7 +84,7 @@ type place struct {
 // receipt has the IDs of an order and of the one before it, which a watch may still show.
 type receipt struct{ id, before string }
 
-func (p *Project) orders(verb podoptions.Verb, request orderwire.Request) *orders {
+func (p *Project) orders(verb podoptions.Verb, request dockerwire.OrderRequest) *orders {
 	return &orders{Project: p, verb: verb, request: request, given: map[place]receipt{}}
 }
 
@@ -136,7 +136,7 @@ func (p *Project) Unpause(ctx context.Context, services []string) error {
 }
 
 func (p *Project) freeze(ctx context.Context, services []string, verb podoptions.Verb, status string) error {
-	o, said := p.orders(verb, orderwire.Request{}), map[string]bool{}
+	o, said := p.orders(verb, dockerwire.OrderRequest{}), map[string]bool{}
 	return p.until(ctx, func(s *snapshot) (bool, error) {
 		all := filter(s.containers(services), func(c Container) bool {
 			return !c.OneOff && (c.State == Running || c.State == Paused || c.Unreachable)
@@ -178,7 +178,7 @@ func (p *Project) Kill(ctx context.Context, services []string, signal string) er
 
 // Signal sends one to the first process of a container.
 func (p *Project) Signal(ctx context.Context, c Container, signal string) error {
-	_, err := p.order(ctx, c, podoptions.VerbKill, orderwire.Request{Signal: signal})
+	_, err := p.order(ctx, c, podoptions.VerbKill, dockerwire.OrderRequest{Signal: signal})
 	if err == nil {
 		p.progress("Container", c.Name, "Killed")
 	}

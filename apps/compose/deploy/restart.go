@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
@@ -24,7 +24,7 @@ func (p *Project) Restart(ctx context.Context, scope Scope, alone bool, grace *i
 			chosen = append(chosen, u)
 		}
 	}
-	r := &restarter{orders: p.orders(podoptions.VerbRestart, orderwire.Request{Timeout: grace}), left: p.withCompanions(s, chosen)}
+	r := &restarter{orders: p.orders(podoptions.VerbRestart, dockerwire.OrderRequest{Timeout: grace}), left: p.withCompanions(s, chosen)}
 	if r.all = r.left; len(r.all) == 0 {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (r *restarter) resume(ctx context.Context, s *snapshot, companions []unit) 
 	for _, u := range companions {
 		ran = append(ran, filter(s.containersOf(u), func(c Container) bool { return c.State == Running && !r.has(c) })...)
 	}
-	return r.Project.orders(podoptions.VerbStart, orderwire.Request{}).give(ctx, ran, "Starting")
+	return r.Project.orders(podoptions.VerbStart, dockerwire.OrderRequest{}).give(ctx, ran, "Starting")
 }
 
 func (r *restarter) step(ctx context.Context, s *snapshot) (done bool, _ error) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/api/replica/keptlayers"
@@ -108,7 +108,7 @@ func (p *Project) start(ctx context.Context, w *workload, services []string, inO
 	waits := func(c Container) bool {
 		return c.final || c.order.Halts() || c.hookFailure() != nil || c.blockedOnPeer()
 	}
-	return p.orders(podoptions.VerbStart, orderwire.Request{AfterDependencies: inOrder}).give(ctx, filter(all, waits), "Starting")
+	return p.orders(podoptions.VerbStart, dockerwire.OrderRequest{AfterDependencies: inOrder}).give(ctx, filter(all, waits), "Starting")
 }
 
 // release lets the next pods of a workload run these services, although a user has stopped them. An order does that for

@@ -12,7 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
@@ -45,7 +45,7 @@ func (p *Project) stop(ctx context.Context, units []unit, verb podoptions.Verb, 
 	if len(units) == 0 {
 		return nil, nil
 	}
-	t := &stopper{orders: p.orders(verb, orderwire.Request{Timeout: grace}), left: units, began: time.Now()}
+	t := &stopper{orders: p.orders(verb, dockerwire.OrderRequest{Timeout: grace}), left: units, began: time.Now()}
 	err := p.until(ctx, func(s *snapshot) (bool, error) {
 		for {
 			before := len(t.left)

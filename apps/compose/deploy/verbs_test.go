@@ -16,7 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/api/compose"
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica/keptlayers"
@@ -85,7 +85,7 @@ func TestScalingLeavesTheOthersAlone(t *testing.T) {
 	one, three := up(1, UpOptions{}), up(3, UpOptions{})
 	first := u.look().containers(nil)[0]
 	u.must(u.do(func(ctx context.Context, p *Project) error { // Kubernetes would remove the one that is not ready
-		_, err := p.order(ctx, first, podoptions.VerbStop, orderwire.Request{})
+		_, err := p.order(ctx, first, podoptions.VerbStop, dockerwire.OrderRequest{})
 		return err
 	}))
 	two, four := up(2, UpOptions{}), up(4, UpOptions{NoRecreate: true})

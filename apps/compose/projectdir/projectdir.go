@@ -17,7 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
-	"github.com/rundigitalplatform/rookery/api/workloads/podtemplate"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 )
 
 const (
@@ -121,7 +121,7 @@ func (all Objects) Add(obj runtime.Object) {
 		n.claims = append(n.claims, o)
 	case *v1.Pod: // may be of an earlier version
 	default:
-		if template := podtemplate.Of(obj); template != nil {
+		if template := workloads.TemplateOf(obj); template != nil {
 			n.templates = append(n.templates, template)
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/rundigitalplatform/rookery/apps/delivery/apply"
 	"github.com/rundigitalplatform/rookery/apps/delivery/pipeline"
 	"github.com/rundigitalplatform/rookery/apps/delivery/plan"
-	"github.com/rundigitalplatform/rookery/apps/delivery/run/prepull"
 )
 
 // cluster is a pipeline.Cluster.
@@ -63,7 +62,7 @@ func (c *cluster) Pull(ctx context.Context, digest string) error {
 		return err
 	}
 	source := c.files.source
-	return prepull.Images(ctx, prepull.Config{REST: c.own, Owner: source.Namespace + "/" + source.Name, Revision: digest}, preview.Pods)
+	return prepull(ctx, prepullConfig{REST: c.own, Owner: source.Namespace + "/" + source.Name, Revision: digest}, preview.Pods)
 }
 
 func (c *cluster) Apply(ctx context.Context, digest string, revert bool) error {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/delivery"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
+	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
 const (
@@ -59,7 +59,7 @@ type term struct {
 func (s *Supervisor) Lead(ctx context.Context) error {
 	t := &term{Supervisor: s, outcomes: make(chan outcome, maxRuns)}
 	defer t.runs.Wait()
-	return wake.On(ctx, s.cfg.Store, []string{prefix}, t.loop)
+	return raftstore.OnChange(ctx, s.cfg.Store, []string{prefix}, t.loop)
 }
 
 func (t *term) loop(ctx context.Context, changes <-chan struct{}) error {

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/backoff"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
+	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
 // Tidy removes the directories of deleted Sources from this peer, until ctx ends.
 func (s *Supervisor) Tidy(ctx context.Context) error {
-	return wake.On(ctx, s.cfg.Store, []string{prefix}, func(ctx context.Context, changes <-chan struct{}) error {
+	return raftstore.OnChange(ctx, s.cfg.Store, []string{prefix}, func(ctx context.Context, changes <-chan struct{}) error {
 		var retry <-chan time.Time
 		for failed := 0; ; {
 			select {

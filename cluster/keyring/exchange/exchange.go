@@ -13,7 +13,6 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/keyring"
 	"github.com/rundigitalplatform/rookery/raftstore"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
 )
 
 // Records are the peers of the cluster. [cluster.Registry] has them.
@@ -55,7 +54,7 @@ func New(cfg Config) *Exchange { return &Exchange{cfg: cfg} }
 
 // Run has this peer do what the cluster wants of its keys, until ctx ends.
 func (e *Exchange) Run(ctx context.Context) error {
-	return wake.On(ctx, e.cfg.Store, []string{keyring.RecordKey}, func(ctx context.Context, changed <-chan struct{}) error {
+	return raftstore.OnChange(ctx, e.cfg.Store, []string{keyring.RecordKey}, func(ctx context.Context, changed <-chan struct{}) error {
 		f := keyring.Follower{Ring: e.cfg.Ring, Changed: changed, Fetch: e.fetch, Log: e.cfg.Log.With("component", "keyring")}
 		return f.Run(ctx)
 	})
@@ -64,7 +63,7 @@ func (e *Exchange) Run(ctx context.Context) error {
 // Lead gives the cluster its keys, for a term.
 func (e *Exchange) Lead(ctx context.Context) error {
 	prefixes := []string{keyring.RecordKey, keyring.SecretsPrefix, keyring.PrivatePrefix, cluster.PeersPrefix}
-	return wake.On(ctx, e.cfg.Store, prefixes, func(ctx context.Context, changed <-chan struct{}) error {
+	return raftstore.OnChange(ctx, e.cfg.Store, prefixes, func(ctx context.Context, changed <-chan struct{}) error {
 		l := keyring.Leader{
 			Ring: e.cfg.Ring, Peers: e.holders, Changed: changed, Give: e.swap, Log: e.cfg.Log.With("component", "keyring"),
 			Require: func(ctx context.Context) error { return e.cfg.Records.RequireForms(ctx, cluster.EncryptedSecrets) },

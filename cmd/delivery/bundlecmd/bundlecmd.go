@@ -14,8 +14,8 @@ import (
 
 // Command takes the step that its standard input asks for.
 func Command() *cobra.Command {
-	return &cobra.Command{Use: request.Role, RunE: func(c *cobra.Command, _ []string) error {
-		var r request.Request
+	return &cobra.Command{Use: bundlerequest.Role, RunE: func(c *cobra.Command, _ []string) error {
+		var r bundlerequest.Request
 		if err := json.NewDecoder(c.InOrStdin()).Decode(&r); err != nil {
 			return fmt.Errorf("read the request: %w", err)
 		}
@@ -24,7 +24,7 @@ func Command() *cobra.Command {
 			return err
 		}
 		defer os.RemoveAll(dir)
-		if r.Step != request.Pack {
+		if r.Step != bundlerequest.Pack {
 			return atSite(c.Context(), r, dir, c.OutOrStdout())
 		}
 		packed, err := pack(c.Context(), r, dir)

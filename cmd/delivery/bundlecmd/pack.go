@@ -21,7 +21,7 @@ import (
 )
 
 // pack renders a copy of the inputs in dir, so that charts are not downloaded into the user's directory.
-func pack(ctx context.Context, r request.Request, dir string) (packed request.Packed, err error) {
+func pack(ctx context.Context, r bundlerequest.Request, dir string) (packed bundlerequest.Packed, err error) {
 	if err := copyInputs(r.Inputs, dir); err != nil {
 		return packed, err
 	}

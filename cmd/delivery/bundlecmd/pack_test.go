@@ -29,7 +29,7 @@ func TestWhatIsPackedRendersAtASite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := request.Request{Name: "site", Inputs: []string{from}, Path: "shop", Archive: archive}
+	r := bundlerequest.Request{Name: "site", Inputs: []string{from}, Path: "shop", Archive: archive}
 	packed, err := pack(t.Context(), r, t.TempDir())
 	if err != nil || !slices.Equal(packed.Images, []string{"app:2"}) || !strings.Contains(packed.Unknown, "TAG") {
 		t.Fatalf("without the variable: %+v, %v", packed, err)
@@ -69,7 +69,7 @@ func TestMistakesOfPacking(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := request.Request{Name: "site", Inputs: []string{from}, Archive: filepath.Join(t.TempDir(), "files.tar")}
+		r := bundlerequest.Request{Name: "site", Inputs: []string{from}, Archive: filepath.Join(t.TempDir(), "files.tar")}
 		packed, err := pack(t.Context(), r, t.TempDir())
 		if got := fmt.Sprint(packed.Warnings, err); !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %s, want %q", tt.name, got, tt.want)
@@ -82,7 +82,7 @@ func TestAnOverlayAloneNamesTheCure(t *testing.T) {
 	if err := os.WriteFile(from+"/kustomization.yaml", []byte("resources: [../base]"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := pack(t.Context(), request.Request{Inputs: []string{from}}, t.TempDir()); !strings.Contains(fmt.Sprint(err), "--path") {
+	if _, err := pack(t.Context(), bundlerequest.Request{Inputs: []string{from}}, t.TempDir()); !strings.Contains(fmt.Sprint(err), "--path") {
 		t.Errorf("got %v", err)
 	}
 }

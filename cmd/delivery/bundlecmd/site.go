@@ -23,26 +23,26 @@ import (
 )
 
 // atSite takes a step with the bundle's Source. dir is empty.
-func atSite(ctx context.Context, r request.Request, dir string, out io.Writer) error {
+func atSite(ctx context.Context, r bundlerequest.Request, dir string, out io.Writer) error {
 	c, err := connect(r.ClusterFlags)
 	if err != nil {
 		return err
 	}
-	if r.Step == request.Offer {
+	if r.Step == bundlerequest.Offer {
 		awaitKind(ctx, c)
 	}
 	source, exists, err := sourceOf(ctx, c, r)
 	if err != nil {
 		return err
 	}
-	if r.Step == request.Follow {
+	if r.Step == bundlerequest.Follow {
 		return c.Follow(ctx, source, out)
 	}
 	if err := untar(r.Archive, dir); err != nil {
 		return fmt.Errorf("unpack the bundle's files: %w", err)
 	}
 	switch r.Step {
-	case request.Diff:
+	case bundlerequest.Diff:
 		changed, err := c.Diff(ctx, source, dir, out)
 		if err == nil && !changed {
 			fmt.Fprintln(out, "its files change no object")
@@ -52,7 +52,7 @@ func atSite(ctx context.Context, r request.Request, dir string, out io.Writer) e
 				"`rookery -n kube-system create secret generic age --from-file=sops.agekey=FILE`", err, r.Name)
 		}
 		return err
-	case request.Offer:
+	case bundlerequest.Offer:
 		if !exists {
 			err = c.Add(ctx, source)
 		} else if r.Secret != "" {
@@ -102,7 +102,7 @@ func connect(clusterFlags []string) (*client.Client, error) {
 }
 
 // sourceOf is the bundle's Source as it is to be, also if it does not exist yet.
-func sourceOf(ctx context.Context, c *client.Client, r request.Request) (source *delivery.Source, exists bool, err error) {
+func sourceOf(ctx context.Context, c *client.Client, r bundlerequest.Request) (source *delivery.Source, exists bool, err error) {
 	source, err = c.Get(ctx, delivery.SiteNamespace, r.Name)
 	switch exists = err == nil; {
 	case apierrors.IsNotFound(err):

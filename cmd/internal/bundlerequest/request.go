@@ -1,6 +1,6 @@
-// Package request is what `rookery bundle` asks of the carried program that can render (cmd/delivery/bundlecmd).
+// Package bundlerequest is what `rookery bundle` asks of the carried program that can render (cmd/delivery/bundlecmd).
 // After an update the rookery of one version asks that of a later one, so fields may be added, and none changed.
-package request
+package bundlerequest
 
 // Verb, as rookery's only argument, makes it the carried program in Role. That reads a Request as JSON on its input.
 const (

@@ -48,7 +48,7 @@ func (s *session) client() (deploy.Client, error) {
 		return client, fmt.Errorf("read kubeconfig: %w", err)
 	}
 	client.Config, s.server = config, config.Host
-	client.Peers = peers{&admin.Client{Base: config.Host, HTTP: shared}, config.Impersonate.UserName != ""}
+	client.Peers = peers{&adminapi.Client{Base: config.Host, HTTP: shared}, config.Impersonate.UserName != ""}
 	return client, nil
 }
 
@@ -72,7 +72,7 @@ func (s *session) preferToken(config *rest.Config) *rest.Config {
 
 // peers is a transfer.Peers.
 type peers struct {
-	*admin.Client
+	*adminapi.Client
 	impersonating bool
 }
 

@@ -39,7 +39,7 @@ func (s *session) tellSurvival(ctx context.Context, plan *compose.Plan) {
 	}
 	state := copiesOf(plan, volumes)
 	state.pending = state.pending || err != nil
-	verdict, site := survival(plan, len(all), state), admin.SiteAddressOf(all)
+	verdict, site := survival(plan, len(all), state), adminapi.SiteAddressOf(all)
 	at := append(endpoints(plan, site), hostEndpoints(plan, site)...)
 	if site == "" {
 		if len(at) > 0 && len(all) >= 3 && len(plan.Ties)+len(plan.Unreached) == 0 && state.stuck == nil {
@@ -93,11 +93,11 @@ func hostEndpoints(plan *compose.Plan, host string) []string {
 
 // copyState is how far a project's volumes are copied.
 type copyState struct {
-	pending bool          // one is not known to have a copy yet
-	stuck   *admin.Volume // the largest that gets none by waiting; nil: there is none
+	pending bool             // one is not known to have a copy yet
+	stuck   *adminapi.Volume // the largest that gets none by waiting; nil: there is none
 }
 
-func copiesOf(plan *compose.Plan, all []admin.Volume) (state copyState) {
+func copiesOf(plan *compose.Plan, all []adminapi.Volume) (state copyState) {
 	isGood := func(c inventory.Copy) bool { return c.At != nil && !c.Outdated && !c.Away }
 	for _, v := range all {
 		used := uses(plan, v.Claim)

@@ -18,7 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/throttle"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
@@ -91,19 +91,19 @@ func (u *Users) Exists(name string) error {
 }
 
 // List returns all, sorted by name and without their roles.
-func (u *Users) List() ([]accountwire.User, error) {
+func (u *Users) List() ([]adminwire.User, error) {
 	list, err := u.store.List(keyPrefix, "", 0, 0)
 	if err != nil {
 		return nil, fmt.Errorf("list users: %w", err)
 	}
-	all := []accountwire.User{}
+	all := []adminwire.User{}
 	for _, kv := range list.KVs {
 		rec, err := decode(kv)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, accountwire.User{
-			Name: strings.TrimPrefix(kv.Key, keyPrefix), Created: rec.Created, Roles: []accountwire.Role{},
+		all = append(all, adminwire.User{
+			Name: strings.TrimPrefix(kv.Key, keyPrefix), Created: rec.Created, Roles: []adminwire.Role{},
 		})
 	}
 	return all, nil

@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rundigitalplatform/rookery/internal/throttle"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
+	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
 // strangersPerSecond bounds the attempts of all browsers without a mark, however many addresses they have.
@@ -123,7 +123,7 @@ func (u *Users) Outdated(user, session string) bool {
 func (u *Users) AwaitOutdated(ctx context.Context, user, session string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	return wake.On(ctx, u.store, []string{keyPrefix}, func(ctx context.Context, changed <-chan struct{}) error {
+	return raftstore.OnChange(ctx, u.store, []string{keyPrefix}, func(ctx context.Context, changed <-chan struct{}) error {
 		defer cancel()
 		for ctx.Err() == nil && !u.Outdated(user, session) {
 			select {

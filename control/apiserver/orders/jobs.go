@@ -18,7 +18,7 @@ import (
 	jobregistry "k8s.io/kubernetes/pkg/registry/batch/job"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica/keptlayers"
 	"github.com/rundigitalplatform/rookery/api/replica/rerun"
@@ -27,7 +27,7 @@ import (
 
 // runAgain lists the pods of a Job for their layers, deletes them, and then resets the Job. The Job keeps its spec and
 // its UID. After a failure in between it is as finished as before, and the order can be repeated.
-func (s Server) runAgain(ctx context.Context, o workloadOrder) (none orderwire.Answer, _ error) {
+func (s Server) runAgain(ctx context.Context, o workloadOrder) (none dockerwire.OrderAnswer, _ error) {
 	// The pods first: none of a run that another order begins meanwhile is among them.
 	list, err := s.Client.CoreV1().Pods(o.namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {

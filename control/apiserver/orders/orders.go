@@ -22,7 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/api/replica/rerun"
@@ -43,7 +43,7 @@ type Server struct {
 
 // Register adds the subresources to mux.
 func (s Server) Register(mux *http.ServeMux) {
-	handle := func(path string, take func(*http.Request) (orderwire.Answer, error)) {
+	handle := func(path string, take func(*http.Request) (dockerwire.OrderAnswer, error)) {
 		mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 			if answer, err := take(r); err != nil {
 				s.Fail(w, r, err)
@@ -55,11 +55,11 @@ func (s Server) Register(mux *http.ServeMux) {
 	for _, verb := range []podoptions.Verb{
 		podoptions.VerbStart, podoptions.VerbStop, podoptions.VerbRestart, podoptions.VerbKill, podoptions.VerbPause, podoptions.VerbUnpause,
 	} {
-		handle(orderwire.Path("{namespace}", "{pod}", verb), func(r *http.Request) (orderwire.Answer, error) { return s.take(r, verb) })
+		handle(dockerwire.OrderPath("{namespace}", "{pod}", verb), func(r *http.Request) (dockerwire.OrderAnswer, error) { return s.take(r, verb) })
 	}
 	for _, kind := range []string{"Deployment", "DaemonSet", "Job"} {
 		for _, verb := range []podoptions.Verb{podoptions.VerbStart, podoptions.VerbRestart} {
-			handle(orderwire.WorkloadPath("{namespace}", kind, "{name}", verb), func(r *http.Request) (orderwire.Answer, error) {
+			handle(dockerwire.WorkloadOrderPath("{namespace}", kind, "{name}", verb), func(r *http.Request) (dockerwire.OrderAnswer, error) {
 				return s.takeForWorkload(r, kind, verb)
 			})
 		}
@@ -67,7 +67,7 @@ func (s Server) Register(mux *http.ServeMux) {
 }
 
 // read returns a request's body, and the order that it asks for.
-func read(r *http.Request, verb podoptions.Verb) (asked orderwire.Request, _ podoptions.Order, _ error) {
+func read(r *http.Request, verb podoptions.Verb) (asked dockerwire.OrderRequest, _ podoptions.Order, _ error) {
 	err := reply.Read(r, &asked)
 	order := podoptions.Order{ID: rand.String(10), Verb: verb, Timeout: asked.Timeout, AfterDependencies: asked.AfterDependencies}
 	if err := cmp.Or(err, order.Validate()); err != nil {
@@ -76,7 +76,7 @@ func read(r *http.Request, verb podoptions.Verb) (asked orderwire.Request, _ pod
 	return asked, order, nil
 }
 
-func (s Server) take(r *http.Request, verb podoptions.Verb) (none orderwire.Answer, _ error) {
+func (s Server) take(r *http.Request, verb podoptions.Verb) (none dockerwire.OrderAnswer, _ error) {
 	asked, order, err := read(r, verb)
 	if err != nil {
 		return none, err
@@ -105,15 +105,15 @@ func (s Server) take(r *http.Request, verb podoptions.Verb) (none orderwire.Answ
 		job := metav1.GetControllerOfNoCopy(pod)
 		return s.runAgain(ctx, workloadOrder{order, job.Kind, pod.Namespace, job.Name, job.UID, dryRun})
 	case err != nil || dryRun:
-		return orderwire.Answer{Unchanged: !changes}, err
+		return dockerwire.OrderAnswer{Unchanged: !changes}, err
 	case !changes: // this completes an order that was stored by half
-		return orderwire.Answer{Unchanged: true}, s.record(ctx, pod, container, verb)
+		return dockerwire.OrderAnswer{Unchanged: true}, s.record(ctx, pod, container, verb)
 	}
-	return orderwire.Answer{Order: order.ID}, s.store(ctx, pod, container, order)
+	return dockerwire.OrderAnswer{Order: order.ID}, s.store(ctx, pod, container, order)
 }
 
 // find returns the name of the container that is meant, if its peer can act on it.
-func (s Server) find(ctx context.Context, pod *v1.Pod, asked orderwire.Request) (string, error) {
+func (s Server) find(ctx context.Context, pod *v1.Pod, asked dockerwire.OrderRequest) (string, error) {
 	container := asked.Container
 	if container == "" && len(pod.Spec.Containers) == 1 {
 		container = pod.Spec.Containers[0].Name

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/api/dockerwire/orderwire"
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/api/replica/containernames"
@@ -27,7 +27,7 @@ type workloadOrder struct {
 	dryRun                bool
 }
 
-func (s Server) takeForWorkload(r *http.Request, kind string, verb podoptions.Verb) (none orderwire.Answer, _ error) {
+func (s Server) takeForWorkload(r *http.Request, kind string, verb podoptions.Verb) (none dockerwire.OrderAnswer, _ error) {
 	asked, order, err := read(r, verb)
 	if err != nil {
 		return none, err
@@ -56,7 +56,7 @@ func (o workloadOrder) check(workload metav1.Object, template *v1.PodTemplateSpe
 }
 
 // scaleUp gives a Deployment without replicas those that its services are described with.
-func (s Server) scaleUp(ctx context.Context, o workloadOrder) (none orderwire.Answer, _ error) {
+func (s Server) scaleUp(ctx context.Context, o workloadOrder) (none dockerwire.OrderAnswer, _ error) {
 	deployments := s.Client.AppsV1().Deployments(o.namespace)
 	d, err := deployments.Get(ctx, o.name, metav1.GetOptions{})
 	if err != nil {
@@ -72,7 +72,7 @@ func (s Server) scaleUp(ctx context.Context, o workloadOrder) (none orderwire.An
 }
 
 // selectPeers removes the [replica.StoppedSelector] of a DaemonSet.
-func (s Server) selectPeers(ctx context.Context, o workloadOrder) (none orderwire.Answer, _ error) {
+func (s Server) selectPeers(ctx context.Context, o workloadOrder) (none dockerwire.OrderAnswer, _ error) {
 	sets := s.Client.AppsV1().DaemonSets(o.namespace)
 	d, err := sets.Get(ctx, o.name, metav1.GetOptions{})
 	if err != nil {
@@ -87,7 +87,9 @@ func (s Server) selectPeers(ctx context.Context, o workloadOrder) (none orderwir
 	return answer(true), err
 }
 
-func answer(starts bool) orderwire.Answer { return orderwire.Answer{Unchanged: !starts, Anew: starts} }
+func answer(starts bool) dockerwire.OrderAnswer {
+	return dockerwire.OrderAnswer{Unchanged: !starts, Anew: starts}
+}
 
 // releasing returns a merge patch of a workload that lets its next pods run what a user has stopped.
 func releasing(workload metav1.Object) patch {

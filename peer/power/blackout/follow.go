@@ -7,7 +7,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/raftstore"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
 )
 
 // poll is how often a peer looks again during an outage, and while it is awaited itself.
@@ -85,7 +84,7 @@ type Progress struct {
 
 // Return keeps this peer's record up to date with its progress, and tells of changes of all records, until ctx ends.
 func (t *Tracker) Return(ctx context.Context, p Progress) error {
-	return wake.On(ctx, t.cfg.Store, []string{prefix}, func(ctx context.Context, changed <-chan struct{}) error {
+	return raftstore.OnChange(ctx, t.cfg.Store, []string{prefix}, func(ctx context.Context, changed <-chan struct{}) error {
 		var again <-chan time.Time
 		for reported := false; ; {
 			select {

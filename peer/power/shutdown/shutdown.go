@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/configs"
 	"github.com/rundigitalplatform/rookery/peer/power/logind"
 )
 
@@ -98,7 +99,7 @@ func (s *Sequence) WatchLogind(ctx context.Context) error {
 			defer func() { <-s.turn }()
 			s.cfg.SetStopping(ctx, true)
 			s.powersOff.Store(true)
-			s.depart(ctx, MaxGrace, criticalGrace)
+			s.depart(ctx, configs.MaxGrace, criticalGrace)
 			ctx, cancel := context.WithTimeout(ctx, flushTime)
 			defer cancel()
 			s.cfg.Copies.Flush(ctx) // what is left is done and told when the daemon is stopped
@@ -123,14 +124,10 @@ func (s *Sequence) WatchLogind(ctx context.Context) error {
 }
 
 const (
-	// MaxGrace limits the grace period of a pod when its machine stops. Critical pods follow, with criticalGrace.
-	MaxGrace, criticalGrace = 2 * time.Minute, 30 * time.Second
+	// criticalGrace is the grace period of critical pods, which stop after the others have had [configs.MaxGrace].
+	criticalGrace = 30 * time.Second
 	// The last copies of volumes may take flushTime, or lastFlushTime before the machine goes off.
 	flushTime, lastFlushTime = 12 * time.Second, 17 * time.Second
-	// Delay is enough for the pods and one flush. It is InhibitDelayMaxSec in configs/logind.conf.
-	Delay = 3 * time.Minute
-	// StopTimeout adds the second flush and the daemon's exit. It is TimeoutStopSec in configs/rookery.service.
-	StopTimeout = Delay + 20*time.Second
 )
 
 // endPods hands the pods over or ends them, if they are to end with the daemon. It returns the time that is left for
@@ -146,7 +143,7 @@ func (s *Sequence) endPods(ctx context.Context, machineStops bool) time.Duration
 		return flushTime
 	}
 	s.powersOff.Store(true)
-	s.depart(ctx, MaxGrace, criticalGrace)
+	s.depart(ctx, configs.MaxGrace, criticalGrace)
 	return lastFlushTime
 }
 

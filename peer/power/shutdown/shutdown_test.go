@@ -92,12 +92,12 @@ func TestPodsKeepTheirGraceIfLogindDoesNotWait(t *testing.T) {
 }
 
 func TestSystemdWaitsForTheWholeSequence(t *testing.T) {
-	if need := MaxGrace + criticalGrace + flushTime; Delay <= need || StopTimeout <= need+lastFlushTime {
-		t.Errorf("%s and %s are too short for %s and the last flush", Delay, StopTimeout, need)
+	if need := configs.MaxGrace + criticalGrace + flushTime; configs.ShutdownDelay <= need || configs.StopTimeout <= need+lastFlushTime {
+		t.Errorf("%s and %s are too short for %s and the last flush", configs.ShutdownDelay, configs.StopTimeout, need)
 	}
 	for file, line := range map[string]string{
-		configs.Logind: fmt.Sprintf("\nInhibitDelayMaxSec=%.0f\n", Delay.Seconds()),
-		configs.Unit:   fmt.Sprintf("\nTimeoutStopSec=%.0f\n", StopTimeout.Seconds()),
+		configs.Logind: fmt.Sprintf("\nInhibitDelayMaxSec=%.0f\n", configs.ShutdownDelay.Seconds()),
+		configs.Unit:   fmt.Sprintf("\nTimeoutStopSec=%.0f\n", configs.StopTimeout.Seconds()),
 	} {
 		if !strings.Contains(file, line) {
 			t.Errorf("%q is missing in:\n%s", line, file)

@@ -23,7 +23,7 @@ import (
 // are stopping either, nor, with cordoned, on cordoned ones: people drain one after the other, and then stop them all.
 func (s Site) outage(ctx context.Context, names, stopping []string, cordoned bool) (o adminwire.Outage, _ error) {
 	peers := s.Peers()
-	if self := slices.IndexFunc(peers, func(p admin.PeerInfo) bool { return p.Self }); len(names) == 0 && self >= 0 {
+	if self := slices.IndexFunc(peers, func(p adminapi.PeerInfo) bool { return p.Self }); len(names) == 0 && self >= 0 {
 		names = []string{peers[self].Name}
 	}
 	if err := allKnown(peers, names); err != nil {
@@ -90,7 +90,7 @@ func (s Site) fenced(pods, peers []string, quorum bool) (string, error) {
 }
 
 // hasQuorum tells whether most voters answer, not counting those that are going.
-func hasQuorum(peers []admin.PeerInfo, going []string) bool {
+func hasQuorum(peers []adminapi.PeerInfo, going []string) bool {
 	lead := 0
 	for _, p := range peers {
 		if votes(p) && answers(p) && !slices.Contains(going, p.Name) {
@@ -121,7 +121,7 @@ func (s Site) read(ctx context.Context) (state drain.State, err error) {
 }
 
 // lostQuorum is [adminwire.Outage.Quorum]. It is empty too if there is no quorum now, or no peer would be left to miss it.
-func lostQuorum(peers []admin.PeerInfo, going, paused []string) string {
+func lostQuorum(peers []adminapi.PeerInfo, going, paused []string) string {
 	var needed, left []string
 	cure := true
 	for _, p := range peers {

@@ -64,7 +64,7 @@ func (s Site) Lead(ctx context.Context, records, members <-chan struct{}) error 
 // advance takes a peer that is not on to its next state, if that is due.
 func (s Site) advance(ctx context.Context, r cluster.Peer, seen map[string]time.Time) error {
 	nodes, next := s.API.CoreV1().Nodes(), r.Power
-	alive := slices.ContainsFunc(s.Peers(), func(p admin.PeerInfo) bool { return p.Name == r.Name && answers(p) })
+	alive := slices.ContainsFunc(s.Peers(), func(p adminapi.PeerInfo) bool { return p.Name == r.Name && answers(p) })
 	if r.Power == cluster.PowerOff && (alive || seen[r.Name].IsZero()) {
 		seen[r.Name] = time.Now()
 	}

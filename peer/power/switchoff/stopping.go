@@ -39,7 +39,7 @@ func (s Site) registerDown(mux *http.ServeMux) {
 func (s Site) othersStopping(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	voters := slices.DeleteFunc(s.Peers(), func(p admin.PeerInfo) bool {
+	voters := slices.DeleteFunc(s.Peers(), func(p adminapi.PeerInfo) bool {
 		return p.Self || p.Witness || !votes(p) || !answers(p)
 	})
 	names := make([]string, len(voters))

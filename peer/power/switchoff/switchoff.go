@@ -29,7 +29,7 @@ const votesTime = 45 * time.Second
 // Site is the cluster as this peer sees it. All fields are required.
 type Site struct {
 	Registry   *cluster.Registry
-	Peers      func() []admin.PeerInfo
+	Peers      func() []adminapi.PeerInfo
 	API        kubernetes.Interface
 	NeedsLease func(*corev1.Pod) bool
 	// Stopping tells whether this daemon or its machine has begun to stop.
@@ -106,7 +106,7 @@ func (s Site) takeVotes(ctx context.Context, names []string) ([]string, error) {
 }
 
 // votersWithout returns the voters. settled: none of them is named, and they are no more than is wanted.
-func votersWithout(peers []admin.PeerInfo, names []string) (all []string, settled bool) {
+func votersWithout(peers []adminapi.PeerInfo, names []string) (all []string, settled bool) {
 	on, named := 0, false
 	for _, p := range peers {
 		if !p.Off {
@@ -119,12 +119,14 @@ func votersWithout(peers []admin.PeerInfo, names []string) (all []string, settle
 	return all, !named && len(all) <= voters.Wanted(on)
 }
 
-func votes(p admin.PeerInfo) bool { return p.Role == admin.Leader || p.Role == admin.Voter }
+func votes(p adminapi.PeerInfo) bool { return p.Role == adminapi.Leader || p.Role == adminapi.Voter }
 
-func answers(p admin.PeerInfo) bool { return p.State == admin.Alive || p.State == admin.Suspect }
+func answers(p adminapi.PeerInfo) bool {
+	return p.State == adminapi.Alive || p.State == adminapi.Suspect
+}
 
 // canSpare says why the site would not work without some peers, even if they had no vote.
-func canSpare(peers []admin.PeerInfo, names []string) error {
+func canSpare(peers []adminapi.PeerInfo, names []string) error {
 	if len(names) == 0 {
 		return errors.New("no peer is named")
 	}
@@ -152,9 +154,9 @@ func canSpare(peers []admin.PeerInfo, names []string) error {
 	return nil
 }
 
-func allKnown(peers []admin.PeerInfo, names []string) error {
+func allKnown(peers []adminapi.PeerInfo, names []string) error {
 	for _, name := range names {
-		if !slices.ContainsFunc(peers, func(p admin.PeerInfo) bool { return p.Name == name }) {
+		if !slices.ContainsFunc(peers, func(p adminapi.PeerInfo) bool { return p.Name == name }) {
 			return fmt.Errorf("there is no peer %q: see `rookery peers`", name)
 		}
 	}

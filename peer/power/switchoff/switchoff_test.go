@@ -19,17 +19,17 @@ import (
 )
 
 // parse reads "a b:dead c:replica,off". A peer is a living voter unless it says otherwise.
-func parse(text string) (all []admin.PeerInfo) {
+func parse(text string) (all []adminapi.PeerInfo) {
 	for field := range strings.FieldsSeq(text) {
 		name, traits, _ := strings.Cut(field, ":")
 		is := func(trait string) bool { return strings.Contains(traits, trait) }
-		p := admin.PeerInfo{Name: name, State: admin.Alive, Role: admin.Voter, Off: is("off"), Witness: is("witness")}
+		p := adminapi.PeerInfo{Name: name, State: adminapi.Alive, Role: adminapi.Voter, Off: is("off"), Witness: is("witness")}
 		p.Self = is("self")
 		if is("dead") {
-			p.State = admin.Dead
+			p.State = adminapi.Dead
 		}
 		if is("replica") {
-			p.Role = admin.Replica
+			p.Role = adminapi.Replica
 		}
 		all = append(all, p)
 	}
@@ -75,7 +75,7 @@ func nodeB(cordoned bool) *corev1.Node {
 func newSite(t *testing.T, peers func() string) Site {
 	s := Site{
 		Registry: cluster.NewRegistry(raftstore.NewMemory(), identity.DefaultSettings()),
-		API:      fake.NewSimpleClientset(nodeB(true)), Peers: func() []admin.PeerInfo { return parse(peers()) },
+		API:      fake.NewSimpleClientset(nodeB(true)), Peers: func() []adminapi.PeerInfo { return parse(peers()) },
 	}
 	announce(t, s, "first")
 	return s

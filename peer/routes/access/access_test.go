@@ -100,7 +100,7 @@ func requestFor(pattern string) *http.Request {
 
 func TestEveryRouteIsListed(t *testing.T) {
 	muxes := map[string]http.Handler{
-		admin.Prefix: new(admin.Server).Handler(), admin.Prefix + "problems/": new(monitor.Monitor).Handler(),
+		adminapi.Prefix: new(adminapi.Server).Handler(), adminapi.Prefix + "problems/": new(monitor.Monitor).Handler(),
 		copies.Prefix: new(copies.Copier).Handler(), exchange.Prefix: new(exchange.Exchange).Handler(nil),
 		selfupdate.Prefix: new(bundles.Server).Handler(),
 	}
@@ -136,7 +136,7 @@ func TestGuard(t *testing.T) {
 			return "h2", nil
 		},
 		User: func(r *http.Request) (user.Info, error) {
-			groups, known := map[string][]string{"admin": {admin.Group}, "bob": nil}[r.Header.Get("Who")]
+			groups, known := map[string][]string{"admin": {adminapi.Group}, "bob": nil}[r.Header.Get("Who")]
 			if !known {
 				return nil, errors.New("none was shown")
 			}

@@ -1,6 +1,6 @@
-// Package updates answers the console's routes for the update of a workload: its state, the verbs of `rollout`, and
+// Package consoleapi answers the console's routes for the update of a workload: its state, the verbs of `rollout`, and
 // undo. It acts with the rights of the user who asks; packages control/rollout/steer and control/checkpoint/undo do the work.
-package updates
+package consoleapi
 
 import (
 	"context"
@@ -24,14 +24,14 @@ const (
 	workTime = 30 * time.Second
 )
 
-// Routes are those of this package.
-type Routes struct{ as *caller.Caller }
+// Updates are those of this package.
+type Updates struct{ as *caller.Caller }
 
-// New returns routes that act as their callers.
-func New(as *caller.Caller) Routes { return Routes{as} }
+// NewUpdates returns routes that act as their callers.
+func NewUpdates(as *caller.Caller) Updates { return Updates{as} }
 
 // Register adds the routes to mux.
-func (ro Routes) Register(mux *http.ServeMux) {
+func (ro Updates) Register(mux *http.ServeMux) {
 	mux.Handle("GET /rookery/v1/namespaces/{namespace}/deployments/{name}/update", answer(ro.state))
 	mux.Handle("POST /rookery/v1/namespaces/{namespace}/deployments/{name}/{verb}", answer(ro.steer))
 	mux.Handle("POST /rookery/v1/namespaces/{namespace}/deployments/{name}/undo", ro.undo("Deployment"))
@@ -52,7 +52,7 @@ func (a answer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	caller.Reply(w, v, err)
 }
 
-func (ro Routes) client(r *http.Request) (kubernetes.Interface, error) {
+func (ro Updates) client(r *http.Request) (kubernetes.Interface, error) {
 	api, err := kubernetes.NewForConfig(ro.as.Config(r))
 	if err != nil {
 		return nil, fmt.Errorf("make client for an update: %w", err)
@@ -60,7 +60,7 @@ func (ro Routes) client(r *http.Request) (kubernetes.Interface, error) {
 	return api, nil
 }
 
-func (ro Routes) state(ctx context.Context, r *http.Request) (any, error) {
+func (ro Updates) state(ctx context.Context, r *http.Request) (any, error) {
 	api, err := ro.client(r)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (s seen) check(u steer.Update) error {
 	return nil
 }
 
-func (ro Routes) steer(ctx context.Context, r *http.Request) (any, error) {
+func (ro Updates) steer(ctx context.Context, r *http.Request) (any, error) {
 	verbs, name := steer.Verbs(), r.PathValue("verb")
 	i := slices.IndexFunc(verbs, func(v steer.Verb) bool { return v.Name == name })
 	if i < 0 {

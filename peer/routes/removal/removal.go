@@ -34,23 +34,23 @@ func (f Fate) String() string {
 
 // Volume is one that is on the peer.
 type Volume struct {
-	admin.Volume
+	adminapi.Volume
 	Fate Fate
-	Copy *admin.VolumeCopy // the copy that decides the fate; nil for NoCopy and Local
+	Copy *adminapi.VolumeCopy // the copy that decides the fate; nil for NoCopy and Local
 }
 
 // AtRisk reports whether data may be left behind: no copy is in sync, or pods without a lease may still write.
 func (v Volume) AtRisk() bool { return v.Fate != FailsOver || v.Unfenced }
 
 // Volumes returns those that are on a peer. It returns none for a peer that is alive, whose removal will be refused.
-func Volumes(ctx context.Context, client *admin.Client, peer string) ([]Volume, error) {
+func Volumes(ctx context.Context, client *adminapi.Client, peer string) ([]Volume, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	peers, err := client.Peers(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list peers: %w", err)
 	}
-	if slices.ContainsFunc(peers, func(p admin.PeerInfo) bool { return p.Name == peer && p.State == admin.Alive }) {
+	if slices.ContainsFunc(peers, func(p adminapi.PeerInfo) bool { return p.Name == peer && p.State == adminapi.Alive }) {
 		return nil, nil
 	}
 	all, err := client.Volumes(ctx)
@@ -61,7 +61,7 @@ func Volumes(ctx context.Context, client *admin.Client, peer string) ([]Volume, 
 }
 
 // On returns those of all volumes that are on a peer, with their fates.
-func On(all []admin.Volume, peer string) (on []Volume) {
+func On(all []adminapi.Volume, peer string) (on []Volume) {
 	for _, v := range all {
 		if v.Peer == peer {
 			fate, decisive := fateOf(v)
@@ -71,11 +71,11 @@ func On(all []admin.Volume, peer string) (on []Volume) {
 	return on
 }
 
-func fateOf(v admin.Volume) (Fate, *admin.VolumeCopy) {
+func fateOf(v adminapi.Volume) (Fate, *adminapi.VolumeCopy) {
 	if v.Kind != volume.KindReplicated {
 		return Local, nil
 	}
-	var inSync, outdated, silent *admin.VolumeCopy
+	var inSync, outdated, silent *adminapi.VolumeCopy
 	for i := range v.Copies {
 		switch c := &v.Copies[i]; {
 		case c.Unknown != "":
@@ -99,7 +99,7 @@ func fateOf(v admin.Volume) (Fate, *admin.VolumeCopy) {
 }
 
 // newerCopy returns the newer one of two copies; the first may be nil.
-func newerCopy(a, b *admin.VolumeCopy) *admin.VolumeCopy {
+func newerCopy(a, b *adminapi.VolumeCopy) *adminapi.VolumeCopy {
 	if a != nil && !b.At.After(*a.At) {
 		return a
 	}

@@ -39,8 +39,8 @@ type Prefetcher interface {
 // Server is an [admin.Site]. All exported fields are required, Ahead only by pulls for updates; its methods may be called concurrently.
 type Server struct {
 	Self   string
-	Peers  func() []admin.PeerInfo
-	Remote func(peer string) (*admin.Client, error)
+	Peers  func() []adminapi.PeerInfo
+	Remote func(peer string) (*adminapi.Client, error)
 	Images Images
 	Ahead  Prefetcher
 	Ports  func([]published.Port) (published.Machine, error)
@@ -66,8 +66,8 @@ const (
 
 // Survey asks the peer of that name, or with an empty name all that run pods.
 func (s *Server) Survey(ctx context.Context, name string, q facts.Question) []facts.Peer {
-	peers := slices.DeleteFunc(s.Peers(), func(p admin.PeerInfo) bool { return p.Witness || name != "" && p.Name != name })
-	slices.SortFunc(peers, func(a, b admin.PeerInfo) int { return cmp.Compare(a.Name, b.Name) })
+	peers := slices.DeleteFunc(s.Peers(), func(p adminapi.PeerInfo) bool { return p.Witness || name != "" && p.Name != name })
+	slices.SortFunc(peers, func(a, b adminapi.PeerInfo) int { return cmp.Compare(a.Name, b.Name) })
 	answers := make([]facts.Peer, len(peers))
 	var all sync.WaitGroup
 	for i, p := range peers {
@@ -88,11 +88,11 @@ func (s *Server) DiskFault(ctx context.Context, name string) string {
 	return ""
 }
 
-func (s *Server) ask(ctx context.Context, p admin.PeerInfo, q facts.Question) facts.Peer {
+func (s *Server) ask(ctx context.Context, p adminapi.PeerInfo, q facts.Question) facts.Peer {
 	if p.Name == s.Self {
 		return s.look(ctx, q)
 	}
-	if p.State != admin.Alive && p.State != admin.Joining {
+	if p.State != adminapi.Alive && p.State != adminapi.Joining {
 		return facts.Peer{Away: "it is " + p.State}
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)

@@ -54,14 +54,14 @@ func cluster(t *testing.T) *facts.Client {
 	servers := map[string]*httptest.Server{"h3": httptest.NewServer(http.NotFoundHandler())}
 	for _, name := range []string{"h1", "h2"} {
 		site := &Server{Self: name, Images: &store{}}
-		site.Peers = func() []admin.PeerInfo {
-			return []admin.PeerInfo{{Name: "h2", State: admin.Alive}, {Name: "h1", State: admin.Alive},
-				{Name: "h3", State: admin.Alive}, {Name: "h4", State: admin.Dead}, {Name: "h5", Witness: true}}
+		site.Peers = func() []adminapi.PeerInfo {
+			return []adminapi.PeerInfo{{Name: "h2", State: adminapi.Alive}, {Name: "h1", State: adminapi.Alive},
+				{Name: "h3", State: adminapi.Alive}, {Name: "h4", State: adminapi.Dead}, {Name: "h5", Witness: true}}
 		}
-		site.Remote = func(peer string) (*admin.Client, error) {
-			return &admin.Client{Base: servers[peer].URL, HTTP: servers[peer].Client()}, nil
+		site.Remote = func(peer string) (*adminapi.Client, error) {
+			return &adminapi.Client{Base: servers[peer].URL, HTTP: servers[peer].Client()}, nil
 		}
-		servers[name] = httptest.NewServer((&admin.Server{Site: site, Log: slog.New(slog.DiscardHandler)}).Handler())
+		servers[name] = httptest.NewServer((&adminapi.Server{Site: site, Log: slog.New(slog.DiscardHandler)}).Handler())
 	}
 	for _, server := range servers {
 		t.Cleanup(server.Close)

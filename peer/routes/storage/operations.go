@@ -112,15 +112,15 @@ func (s *Server) endOperation(r *http.Request) (any, error) {
 
 // Problems are the operations that are held up, or have failed while nobody watched. Drains, rebalancing and undos tell of
 // their failures in their objects.
-func (s *Server) Problems() (found []admin.Problem) {
+func (s *Server) Problems() (found []adminapi.Problem) {
 	all, err := s.site().List()
 	if err != nil {
-		return []admin.Problem{{ID: "cluster/operations", What: "no operation can run: " + err.Error(), Do: "upgrade all peers"}}
+		return []adminapi.Problem{{ID: "cluster/operations", What: "no operation can run: " + err.Error(), Do: "upgrade all peers"}}
 	}
 	for _, op := range all {
-		p := admin.Problem{ID: "operation/" + op.ID, Early: admin.Hidden, Patience: 5 * time.Second}
+		p := adminapi.Problem{ID: "operation/" + op.ID, Early: adminapi.Hidden, Patience: 5 * time.Second}
 		if len(op.Claims) > 0 && op.Kind != operation.Drain {
-			p.Object = admin.ObjectOf("PersistentVolumeClaim", op.Claims[0])
+			p.Object = adminapi.ObjectOf("PersistentVolumeClaim", op.Claims[0])
 		}
 		switch {
 		case op.Ended == nil && op.Waiting != "" && op.Irrevocable == "":

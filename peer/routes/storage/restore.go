@@ -205,7 +205,7 @@ func (w *restoration) filler(out io.Writer) restore.Filler {
 		},
 		Restic: func(ctx context.Context, volume string, _ backup.Repository, v backup.Volume) error {
 			return files.FillBy(ctx, volume, "", func() error {
-				return w.cfg.Volumes.Restic.RestoreFromRestic(ctx, admin.ResticRestore{Volume: volume, From: v})
+				return w.cfg.Volumes.Restic.RestoreFromRestic(ctx, adminapi.ResticRestore{Volume: volume, From: v})
 			})
 		},
 	}

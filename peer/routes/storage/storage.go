@@ -45,7 +45,7 @@ type Files interface {
 type Config struct {
 	Self    string
 	Caller  Caller
-	Volumes admin.Volumes
+	Volumes adminapi.Volumes
 	Files   Files
 	Backups schedule.Settings // may be zero
 	// Take is [admin.Server.Backup], and ClusterID is what the names of this cluster's backups have.

@@ -16,12 +16,12 @@ import (
 )
 
 // Kept lists the data that belongs to no volume.
-func (s Survey) Kept(ctx context.Context) (admin.KeptData, error) {
+func (s Survey) Kept(ctx context.Context) (adminapi.KeptData, error) {
 	t, err := s.look(ctx, true)
 	if err != nil {
-		return admin.KeptData{}, err
+		return adminapi.KeptData{}, err
 	}
-	all := admin.KeptData{Items: t.kept(), Unasked: map[string]string{}, Lacking: t.lacking()}
+	all := adminapi.KeptData{Items: t.kept(), Unasked: map[string]string{}, Lacking: t.lacking()}
 	aliases := s.Aliases(all.Items...)
 	for i, k := range all.Items {
 		all.Items[i].Alias = aliases[k.Claim]
@@ -56,12 +56,12 @@ func (t *site) lacking() map[string][]string {
 }
 
 // KeptOf lists the kept data of a claim, given as NAMESPACE/NAME, on the peers that answer. It does not measure it.
-func (s Survey) KeptOf(ctx context.Context, claim string) ([]admin.Kept, error) {
+func (s Survey) KeptOf(ctx context.Context, claim string) ([]adminapi.Kept, error) {
 	t, err := s.look(ctx, false)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(t.kept(), func(k admin.Kept) bool { return k.Claim != claim }), nil
+	return slices.DeleteFunc(t.kept(), func(k adminapi.Kept) bool { return k.Claim != claim }), nil
 }
 
 // holding is what one peer has of kept data.
@@ -70,7 +70,7 @@ type holding struct {
 	copies.Data
 }
 
-func (t *site) kept() []admin.Kept {
+func (t *site) kept() []adminapi.Kept {
 	byName := map[string][]holding{}
 	for _, peer := range slices.Sorted(maps.Keys(t.inventories)) {
 		for name, d := range t.inventories[peer].Data {
@@ -79,11 +79,11 @@ func (t *site) kept() []admin.Kept {
 			}
 		}
 	}
-	all := []admin.Kept{}
+	all := []adminapi.Kept{}
 	for name, holders := range byName {
 		slices.SortStableFunc(holders, newestFirst)
 		best := holders[0]
-		k := admin.Kept{
+		k := adminapi.Kept{
 			ID: best.Kept.ID, Reason: best.Kept.Reason, Since: best.Kept.Since, Left: best.Kept.Life - best.Kept.Age, Bytes: best.Bytes,
 			Name: name, Snapshot: best.Head.Snapshot, Kind: volume.KindReplicated, Pool: best.Pool,
 		}
@@ -111,7 +111,7 @@ func (t *site) kept() []admin.Kept {
 		}
 		all = append(all, k)
 	}
-	slices.SortFunc(all, func(a, b admin.Kept) int {
+	slices.SortFunc(all, func(a, b adminapi.Kept) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Claim, b.Claim))
 	})
 	return all

@@ -107,7 +107,7 @@ func TestAPeerThatIsStartingDoesNotSayThatThereAreNoVolumes(t *testing.T) {
 }
 
 func TestDataThatWasRestoredIsNotOfferedAgain(t *testing.T) {
-	kept := []admin.Kept{{ID: "id", Name: "k", Claim: "shop/db", Reason: lifecycle.Diverged, Peers: []string{"h2"}}}
+	kept := []adminapi.Kept{{ID: "id", Name: "k", Claim: "shop/db", Reason: lifecycle.Diverged, Peers: []string{"h2"}}}
 	for sources, offered := range map[string]bool{",": true, ",k": false, ",k,": false, ",k,other": true} {
 		var r lifecycle.Record
 		r.Claim = "shop/db"

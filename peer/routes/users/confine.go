@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/confinement"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
@@ -22,25 +22,25 @@ import (
 type plan struct {
 	level      string // of Pod Security, for the namespace; "": that stays as it is
 	rawSockets bool
-	answer     accountwire.Changed
+	answer     adminwire.UserChange
 }
 
 // planGrant changes nothing. It refuses a role that would make the user root, unless that is asked for.
-func (a asked) planGrant(name string, role accountwire.Role) (p plan, _ error) {
+func (a asked) planGrant(name string, role adminwire.Role) (p plan, _ error) {
 	err := a.roles.grant(a.Context(), name, role, metav1.DryRunAll)
 	if err != nil && !apierrors.HasStatusCause(err, confinement.SharingCause) { // the obstacles below name that workload
 		return p, err
 	}
 	granted, err := a.roles.clusterRole(a.Context(), role.Name)
-	if err != nil || !confinement.Rules(granted.Rules).RunPods() || role == (accountwire.Role{Name: "cluster-admin"}) {
+	if err != nil || !confinement.Rules(granted.Rules).RunPods() || role == (adminwire.Role{Name: "cluster-admin"}) {
 		return p, err
 	}
 	root := fmt.Sprintf("With the role %s, %s can become root on every machine.", role, name)
-	accepted := a.URL.Query().Get(accountwire.Unconfined) == "true"
+	accepted := a.URL.Query().Get(adminwire.Unconfined) == "true"
 	if role.Namespace == "" && !accepted {
 		return p, caller.Errorf(http.StatusPreconditionRequired, "%s Nothing was changed. Give the role in one namespace", root)
 	} else if role.Namespace == "" {
-		return plan{answer: accountwire.Changed{Warning: root}}, nil
+		return plan{answer: adminwire.UserChange{Warning: root}}, nil
 	}
 	namespace, err := a.client.CoreV1().Namespaces().Get(a.Context(), role.Namespace, metav1.GetOptions{})
 	if err != nil {
@@ -94,7 +94,7 @@ func (a asked) obstacles(namespace *corev1.Namespace, rules confinement.Rules) (
 }
 
 // carryOut labels the namespace before it binds the role, so that the user is never unconfined.
-func (a asked) carryOut(p plan, name string, role accountwire.Role) error {
+func (a asked) carryOut(p plan, name string, role adminwire.Role) error {
 	if p.level != "" {
 		meta := map[string]map[string]string{"labels": {podoptions.EnforceLabel: p.level}}
 		if p.rawSockets {

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	rbacclient "k8s.io/client-go/kubernetes/typed/rbac/v1"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/control/apiserver/accounts"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
@@ -25,11 +25,11 @@ func is(name string) func(rbacv1.Subject) bool {
 
 func binds(b rbacv1.RoleBinding, name string) bool { return slices.ContainsFunc(b.Subjects, is(name)) }
 
-func roleOf(b rbacv1.RoleBinding) accountwire.Role {
+func roleOf(b rbacv1.RoleBinding) adminwire.Role {
 	if b.RoleRef.Name == carried.OperatorRole {
-		return accountwire.Role{Name: operator, Namespace: b.Namespace}
+		return adminwire.Role{Name: operator, Namespace: b.Namespace}
 	}
-	return accountwire.Role{Name: b.RoleRef.Name, Namespace: b.Namespace}
+	return adminwire.Role{Name: b.RoleRef.Name, Namespace: b.Namespace}
 }
 
 // operator is what users call [carried.OperatorRole], unless the site has a ClusterRole of that name.
@@ -60,7 +60,7 @@ func (r roles) bindings(ctx context.Context) (all []rbacv1.RoleBinding, _ error)
 }
 
 // grant binds a ClusterRole to a user who does not have it there yet.
-func (r roles) grant(ctx context.Context, name string, role accountwire.Role, dryRun ...string) error {
+func (r roles) grant(ctx context.Context, name string, role adminwire.Role, dryRun ...string) error {
 	granted, err := r.clusterRole(ctx, role.Name)
 	if role.Name == "" || apierrors.IsNotFound(err) {
 		return caller.BadRequest("there is no ClusterRole %q: the usual ones are view, operator, edit, admin and cluster-admin", role.Name)
@@ -87,7 +87,7 @@ func (r roles) grant(ctx context.Context, name string, role accountwire.Role, dr
 }
 
 // revoke takes a user out of the bindings of one role, or for nil of all, and tells whether there were any.
-func (r roles) revoke(ctx context.Context, name string, only *accountwire.Role) (had bool, _ error) {
+func (r roles) revoke(ctx context.Context, name string, only *adminwire.Role) (had bool, _ error) {
 	all, err := r.bindings(ctx)
 	for _, b := range all {
 		if binds(b, name) && (only == nil || *only == roleOf(b)) {

@@ -10,7 +10,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/control/apiserver/accounts"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
@@ -75,7 +75,7 @@ func withBody[Body any](do func(asked, Body) (any, error)) func(asked) (any, err
 func taking[Body any](do func(asked, Body) error) func(asked) (any, error) {
 	return withBody(func(a asked, body Body) (any, error) {
 		err := do(a, body)
-		return accountwire.Changed{Warning: a.api.StillAccepted()}, err
+		return adminwire.UserChange{Warning: a.api.StillAccepted()}, err
 	})
 }
 
@@ -95,7 +95,7 @@ func (a asked) list() (any, error) {
 	return all, err
 }
 
-func (a asked) add(u accountwire.NewUser) (any, error) {
+func (a asked) add(u adminwire.NewUser) (any, error) {
 	if err := accounts.CheckName(u.Name); err != nil {
 		return nil, err
 	}
@@ -124,11 +124,11 @@ func (a asked) remove(struct{}) error {
 	return a.users.Remove(a.Context(), a.name)
 }
 
-func (a asked) setPassword(to accountwire.NewPassword) error {
+func (a asked) setPassword(to adminwire.NewPassword) error {
 	return a.users.SetPassword(a.Context(), a.name, to.Password)
 }
 
-func (a asked) grant(role accountwire.Role) (any, error) {
+func (a asked) grant(role adminwire.Role) (any, error) {
 	p, err := a.planGrant(a.name, role)
 	if err != nil {
 		return nil, err
@@ -136,9 +136,9 @@ func (a asked) grant(role accountwire.Role) (any, error) {
 	return p.answer, a.carryOut(p, a.name, role)
 }
 
-func (a asked) revoke(role accountwire.Role) error {
+func (a asked) revoke(role adminwire.Role) error {
 	// So that no site is left without an administrator who can sign in.
-	if caller.User(a.Request).GetName() == accounts.Prefix+a.name && role == (accountwire.Role{Name: "cluster-admin"}) {
+	if caller.User(a.Request).GetName() == accounts.Prefix+a.name && role == (adminwire.Role{Name: "cluster-admin"}) {
 		return caller.Errorf(http.StatusConflict, "you cannot revoke your own role cluster-admin: ask another administrator")
 	}
 	had, err := a.roles.revoke(a.Context(), a.name, &role)

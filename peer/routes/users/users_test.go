@@ -12,7 +12,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire/accountwire"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/peer/apitest"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
@@ -59,7 +59,7 @@ func TestUsersAndTheirRoles(t *testing.T) {
 		{"POST", "/ann/revoke", `{"name":"cluster-admin"}`, 409, "your own"},
 	} {
 		w := httptest.NewRecorder()
-		mux.ServeHTTP(w, httptest.NewRequestWithContext(ann, step.method, accountwire.UsersPath+step.path, strings.NewReader(step.body)))
+		mux.ServeHTTP(w, httptest.NewRequestWithContext(ann, step.method, adminwire.UsersPath+step.path, strings.NewReader(step.body)))
 		if w.Code != step.code || !strings.Contains(w.Body.String(), step.says) {
 			t.Fatalf("%+v: %d %s", step, w.Code, w.Body)
 		}

@@ -1,7 +1,7 @@
-// Package mirror makes one directory equal to another, and recognizes a tree that has not changed. Others may write
+// Package dirsync makes one directory equal to another, and recognizes a tree that has not changed. Others may write
 // to either meanwhile: it follows no symlink, crosses no mount point, and changes no file that has a second name.
 // cmd/mount runs it between a live folder and the mount of its volume. See docs/design/mounts.md.
-package mirror
+package dirsync
 
 import (
 	"cmp"

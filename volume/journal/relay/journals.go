@@ -1,6 +1,6 @@
-// Package mirror is the daemon's part of a synchronous volume on its primary. It has the gate serve volumes, passes
+// Package relay is the daemon's part of a synchronous volume on its primary. It has the gate serve volumes, passes
 // their journal to the peers, and lets syncs return when those have it that package lifecycle requires.
-package mirror
+package relay
 
 import (
 	"context"

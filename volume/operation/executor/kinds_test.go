@@ -19,9 +19,9 @@ import (
 
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/reconcile"
-	"github.com/rundigitalplatform/rookery/control/controller/driver"
 	"github.com/rundigitalplatform/rookery/control/drain"
 	"github.com/rundigitalplatform/rookery/control/rebalance"
+	"github.com/rundigitalplatform/rookery/control/rebalance/driver"
 	"github.com/rundigitalplatform/rookery/control/rebalance/request"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/backoff"
-	"github.com/rundigitalplatform/rookery/raftstore/wake"
+	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/volume/operation"
 	"github.com/rundigitalplatform/rookery/volume/operation/executor"
 )
@@ -75,7 +75,7 @@ func (s *Store) Serve(ctx context.Context, log *slog.Logger, kind operation.Kind
 const recheck = time.Second
 
 func (r Runner) serve(ctx context.Context, leads bool, mine func(operation.Operation) bool) error {
-	return wake.On(ctx, r.Store.keys, []string{prefix}, func(ctx context.Context, changed <-chan struct{}) error {
+	return raftstore.OnChange(ctx, r.Store.keys, []string{prefix}, func(ctx context.Context, changed <-chan struct{}) error {
 		var running sync.WaitGroup
 		defer running.Wait()
 		runs := map[string]*Run{}

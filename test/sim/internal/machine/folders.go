@@ -29,7 +29,7 @@ type attacher struct {
 
 func (m mountsOf) Folders(cfg folders.Config) peer.Folders { return attacher{cfg, &m.machine.folders} }
 
-func (attacher) Problems() []admin.Problem { return nil }
+func (attacher) Problems() []adminapi.Problem { return nil }
 
 func (a attacher) Run(ctx context.Context) error {
 	shown := map[folder.Entry]bool{}

@@ -92,7 +92,7 @@ type gateOf struct {
 	daemon *Process
 }
 
-func (m mountsOf) Gate() mirror.Gate { return gateOf{m.journals, m.process} }
+func (m mountsOf) Gate() relay.Gate { return gateOf{m.journals, m.process} }
 
 func (g gateOf) Dial(start bool) (net.Conn, error) {
 	return call(g.daemon, func() (net.Conn, error) {

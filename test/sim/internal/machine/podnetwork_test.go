@@ -13,7 +13,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 	"github.com/rundigitalplatform/rookery/network"
-	"github.com/rundigitalplatform/rookery/network/metered"
 	"github.com/rundigitalplatform/rookery/peer"
 )
 
@@ -32,7 +31,7 @@ func TestPodNetwork(t *testing.T) {
 		}
 		testPodNetwork(t, func(cfg network.Config) (peer.PodNetwork, error) {
 			n, err := network.New(cfg)
-			return metered.New(n), err
+			return network.NewMetered(n), err
 		}, func() int {
 			own := exec.CommandContext(t.Context(), "sleep", "300")
 			// No Pdeathsig: it comes when the parent thread ends, as each does that has entered a namespace.

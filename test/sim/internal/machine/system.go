@@ -5,10 +5,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/configs"
 	"github.com/rundigitalplatform/rookery/internal/host/system"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/peer/power/logind"
-	"github.com/rundigitalplatform/rookery/peer/power/shutdown"
 )
 
 // A Raspberry Pi 4.
@@ -56,7 +56,7 @@ func (s *systemOf) WatchShutdown(ctx context.Context, cfg logind.Config) error {
 // AnnounceShutdown tells the daemon that the machine is about to stop, and waits for it as logind does.
 func (p *Process) AnnounceShutdown(ctx context.Context) {
 	if inhibitor := p.system.inhibitor.Load(); inhibitor != nil {
-		ctx, cancel := context.WithTimeout(ctx, shutdown.Delay)
+		ctx, cancel := context.WithTimeout(ctx, configs.ShutdownDelay)
 		defer cancel()
 		inhibitor.Stopping(ctx)
 	}

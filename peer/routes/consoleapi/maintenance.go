@@ -1,0 +1,75 @@
+package consoleapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/peer/routes/removal"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
+)
+
+// Maintenance answers with the rights of the user who asks.
+type Maintenance struct {
+	as        *caller.Caller
+	volumes   func(context.Context) ([]adminapi.Volume, error)
+	oldLeader func() string
+}
+
+// NewMaintenance returns the routes. volumes lists all volumes with their copies; only administrators get to see them.
+// oldLeader names the leader if it is too old to carry out drains, and else returns "".
+func NewMaintenance(as *caller.Caller, volumes func(context.Context) ([]adminapi.Volume, error), oldLeader func() string) *Maintenance {
+	return &Maintenance{as, volumes, oldLeader}
+}
+
+// Register adds the routes to mux.
+func (m *Maintenance) Register(mux *http.ServeMux) {
+	mux.Handle("GET /rookery/v1/nodes/{name}/drain", m.handle(m.showDrain))
+	mux.Handle("POST /rookery/v1/nodes/{name}/drain", m.handle(m.beginDrain))
+	mux.Handle("GET /rookery/v1/rebalance", m.handle(showRebalance))
+	mux.Handle("POST /rookery/v1/rebalance", m.handle(beginRebalance))
+	mux.Handle("DELETE /rookery/v1/rebalance/{id}", m.handle(cancelRebalance))
+	mux.HandleFunc("GET /rookery/v1/peers/{name}/removal", m.showRemoval)
+}
+
+// handle gives an answer a client that is the user.
+func (m *Maintenance) handle(answer func(*http.Request, kubernetes.Interface) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		config := m.as.Config(r)
+		config.QPS = -1 // the server has its limits
+		client, err := kubernetes.NewForConfig(config)
+		if err != nil {
+			caller.Reply(w, nil, fmt.Errorf("make client: %w", err))
+			return
+		}
+		value, err := answer(r, client)
+		caller.Reply(w, value, err)
+	}
+}
+
+// fate is what becomes of a volume when its peer is removed.
+type fate struct {
+	Name    string               `json:"name"`
+	Claim   string               `json:"claim,omitempty"`
+	Fate    string               `json:"fate"`
+	Copy    *adminapi.VolumeCopy `json:"copy,omitempty"`
+	AtRisk  bool                 `json:"atRisk"`
+	Warning string               `json:"warning,omitempty"`
+}
+
+func (m *Maintenance) showRemoval(w http.ResponseWriter, r *http.Request) {
+	peer, fates := r.PathValue("name"), []fate{}
+	all, err := m.volumes(r.Context())
+	for _, v := range removal.On(all, peer) {
+		f := fate{Name: v.Name, Claim: v.Claim, Fate: v.Fate.String(), Copy: v.Copy, AtRisk: v.AtRisk()}
+		if v.Unfenced {
+			f.Warning = inventory.NoLease(peer)
+		}
+		fates = append(fates, f)
+	}
+	caller.Reply(w, fates, err)
+}
