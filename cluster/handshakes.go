@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/cluster/lobby"
+	"github.com/rundigitalplatform/rookery/internal/throttle"
 )
 
 const (
@@ -60,7 +60,7 @@ func newHandshakes(capacity int) *handshakes {
 func (h *handshakes) add(conn net.Conn, serve func(done func())) {
 	var from netip.Addr
 	if a, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
-		from = lobby.Sender(a.AddrPort().Addr())
+		from = throttle.Sender(a.AddrPort().Addr())
 	}
 	h.change(func() []net.Conn {
 		if h.closed {

@@ -205,7 +205,7 @@ func segmentsOf(address netip.Addr, backends ...string) ([]string, error) {
 
 // SetPeers makes the other peers of the cluster reachable, and only them. It is
 // idempotent and writes only what changed; for some errors see [overlay.OnlyNoAddress]. It waits for Ready.
-func (n *Network) SetPeers(ctx context.Context, peers []Peer) error {
+func (n *Network) SetPeers(ctx context.Context, peers []overlay.Peer) error {
 	if err := n.wait(ctx); err != nil {
 		return err
 	}

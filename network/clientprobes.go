@@ -8,6 +8,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/tick"
 	"github.com/rundigitalplatform/rookery/network/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 
 // Masqueraded are the living peers whose pods do not see the addresses of clients that ask this peer at a published
 // port. It does not block, and the list must not be changed.
-func (n *Network) Masqueraded() []Peer {
+func (n *Network) Masqueraded() []overlay.Peer {
 	if peers := n.clients.masqueraded.Load(); peers != nil {
 		return *peers
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/network/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 
 const clientsSection = "clients"
@@ -16,7 +17,7 @@ const clientsSection = "clients"
 type clients struct {
 	net         *Network
 	failure     atomic.Pointer[error] // of the last sync
-	masqueraded atomic.Pointer[[]Peer]
+	masqueraded atomic.Pointer[[]overlay.Peer]
 	wake        chan struct{} // starts a round of probes
 
 	mu         sync.Mutex            // one writer
@@ -93,12 +94,12 @@ func (c *clients) write(ctx context.Context) error {
 }
 
 // follow returns the tunnel to these peers, and forgets all others.
-func (c *clients) follow(peers []Peer) clienttunnel.Tunnel {
+func (c *clients) follow(peers []overlay.Peer) clienttunnel.Tunnel {
 	t := clienttunnel.Tunnel{MTU: int(c.net.mtu.Load()), Carries: map[netip.Prefix]bool{}}
 	for _, f := range c.net.cfg.Families {
 		t.Self = append(t.Self, f.PodCIDR)
 	}
-	var masqueraded []Peer
+	var masqueraded []overlay.Peer
 	c.paths = nil
 	for _, p := range peers {
 		tunnels, broken := p.TunnelsClients && len(p.PodCIDRs) == len(t.Self), false

@@ -28,6 +28,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 	"github.com/rundigitalplatform/rookery/network"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 
 // labs counts those that this process has made: their names differ.
@@ -212,7 +213,7 @@ func (m *machine) up(objects ...request) {
 
 func (m *machine) config() *network.Config {
 	return &network.Config{
-		Address: m.addr, Families: m.ranges, Backend: m.backend, Key: network.Key(m.key), Dir: filepath.Join(m.dir, "network"),
+		Address: m.addr, Families: m.ranges, Backend: m.backend, Key: overlay.Key(m.key), Dir: filepath.Join(m.dir, "network"),
 		DNSPort: m.dnsPort, Port: int(m.port),
 	}
 }
@@ -313,7 +314,7 @@ func (l *lab) peers(dead ...string) {
 		if m.cmd == nil {
 			continue
 		}
-		var peers []network.Peer
+		var peers []overlay.Peer
 		for _, o := range l.hosts {
 			if o != m && o.cmd != nil || strings.Contains(strings.Join(dead, ","), o.name) {
 				peers = append(peers, o.peer(!strings.Contains(strings.Join(dead, ","), o.name)))
@@ -324,8 +325,8 @@ func (l *lab) peers(dead ...string) {
 }
 
 // peer is the machine as the others know it.
-func (m *machine) peer(alive bool) network.Peer {
-	return network.Peer{Name: m.name, Endpoint: m.addr, Other: m.other, PodCIDRs: m.cidrs(), WireGuardKey: network.Key(m.key.PublicKey()), Started: m.started, Alive: alive, Mirrors: true,
+func (m *machine) peer(alive bool) overlay.Peer {
+	return overlay.Peer{Name: m.name, Endpoint: m.addr, Other: m.other, PodCIDRs: m.cidrs(), WireGuardKey: overlay.Key(m.key.PublicKey()), Started: m.started, Alive: alive, Mirrors: true,
 		TunnelsClients: !m.previous, AnswersDNS: !m.previous, Port: m.port}
 }
 

@@ -38,21 +38,15 @@ import (
 	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 
-// Peer is another peer as far as packets are concerned.
-type Peer = overlay.Peer
-
-// Key is a WireGuard key.
-type Key = overlay.Key
-
 // Config is what a [Network] is made from. All fields without a default are required.
 type Config struct {
-	Address  netip.Addr // this peer's address on the network between the machines, at first
-	Families []Family   // one, or two of different IP families; the first is whose address comes first
-	Backend  string     // "wireguard" (default), "vxlan" or "direct"
-	Key      Key        // WireGuard private key; not looked at by the other backends
-	Port     int        // UDP port of WireGuard; default 51820
-	MTU      int        // of the network between the machines, at most; default: that of the device with Address
-	Dir      string     // where ipam.json and hostports.json are kept
+	Address  netip.Addr  // this peer's address on the network between the machines, at first
+	Families []Family    // one, or two of different IP families; the first is whose address comes first
+	Backend  string      // "wireguard" (default), "vxlan" or "direct"
+	Key      overlay.Key // WireGuard private key; not looked at by the other backends
+	Port     int         // UDP port of WireGuard; default 51820
+	MTU      int         // of the network between the machines, at most; default: that of the device with Address
+	Dir      string      // where ipam.json and hostports.json are kept
 	// ManualFirewall: other programs' forward chains get no accept rules for pods, and lose those that they got.
 	ManualFirewall bool
 	// Exposed is as for [nft.MatchPrivate].
@@ -191,7 +185,7 @@ type tunnels struct {
 	overlay    *overlay.Overlay
 	backend    string           // of overlay
 	address    netip.Addr       // this peer's, as it was last set
-	peers      []Peer           // as they were last set
+	peers      []overlay.Peer   // as they were last set
 	old        *overlay.Overlay // the one before, which still takes packets; nil: none
 	oldBackend string
 
@@ -199,7 +193,7 @@ type tunnels struct {
 	// peers' pods; written under overlayMu.
 	heard atomic.Pointer[[]string]
 	// probed is peers, for the prober, which does not wait for overlayMu.
-	probed atomic.Pointer[[]Peer]
+	probed atomic.Pointer[[]overlay.Peer]
 }
 
 // podSection is what the kernel has of this peer's pods' rules.

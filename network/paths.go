@@ -269,7 +269,7 @@ func (n *Network) reroute() {
 }
 
 // measured are the peers with what is known of the ways there. Under overlayMu.
-func (n *Network) measured() []Peer {
+func (n *Network) measured() []overlay.Peer {
 	peers := slices.Clone(n.peers)
 	for i, p := range peers {
 		peers[i].PathMTU = n.paths.mtu(p.Endpoint)

@@ -37,6 +37,7 @@ import (
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/network/balance"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/network/overlay/userwg"
 	"github.com/rundigitalplatform/rookery/network/policy"
 	"github.com/rundigitalplatform/rookery/network/services"
@@ -80,7 +81,7 @@ type request struct {
 	PID      int
 	Ports    []corev1.ContainerPort
 	Private  bool
-	Peers    []network.Peer
+	Peers    []overlay.Peer
 	Backend  string
 	Look     bool // at the paths
 	Address  netip.Addr

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/knftables"
 
 	"github.com/rundigitalplatform/rookery/network/nft"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 
 const (
@@ -45,7 +46,7 @@ func (n *Network) StandInsErr() error {
 	return nil
 }
 
-func (n *Network) setStandIns(ctx context.Context, peers []Peer) (err error) {
+func (n *Network) setStandIns(ctx context.Context, peers []overlay.Peer) (err error) {
 	for _, f := range n.cfg.Families {
 		if !n.tables[f.Table()].Has(standInsSection) {
 			continue
@@ -60,7 +61,7 @@ func (n *Network) setStandIns(ctx context.Context, peers []Peer) (err error) {
 }
 
 // standIns maps each slot to where another peer answers DNS. It is empty if none does.
-func standIns(f Family, peers []Peer) nft.Set {
+func standIns(f Family, peers []overlay.Peer) nft.Set {
 	var addrs []string
 	for _, p := range peers {
 		for _, pods := range p.PodCIDRs {

@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/network"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 
 // However pods with host ports, peers, Services, their endpoints and policies have come and gone,
@@ -60,7 +60,7 @@ type walk struct {
 	count    int
 	pods     map[string]*pods
 	ports    map[int32]string // host ports, by whose they are
-	peers    []network.Peer
+	peers    []overlay.Peer
 	dead     []string
 	services map[int]request // a Service and its slices
 	policies map[int]*networkingv1.NetworkPolicy
@@ -123,9 +123,9 @@ func (w *walk) step() string {
 				continue
 			}
 			move := w.rand.IntN(2) * 100
-			p := network.Peer{
+			p := overlay.Peer{
 				Name: fmt.Sprint("h", i), Endpoint: netip.AddrFrom4([4]byte{192, 168, 77, byte(i + move)}), Other: netip.MustParseAddr(fmt.Sprintf("fd77::%d", i+move)),
-				Alive: w.rand.IntN(3) > 0, WireGuardKey: network.Key{byte(i)},
+				Alive: w.rand.IntN(3) > 0, WireGuardKey: overlay.Key{byte(i)},
 			}
 			if !p.Alive {
 				w.dead = append(w.dead, p.Name)

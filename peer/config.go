@@ -10,12 +10,14 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/alert/notify"
+	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
 	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/keyring"
 	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
+	"github.com/rundigitalplatform/rookery/control/apiserver/allocation"
 	"github.com/rundigitalplatform/rookery/control/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/control/controller"
 	"github.com/rundigitalplatform/rookery/dnsserver"
@@ -55,7 +57,7 @@ type Config struct {
 	DNS          dnsserver.Config // as far as it is set; so Ingress
 	LANNames     bool             // the LAN is answered names
 	Ingress      ingress.Config
-	Backups      Backups
+	Backups      schedule.Settings
 	Alerts       *notify.Settings     // nil: only those of the cluster
 	OIDC         *authentication.OIDC // nil: no issuer
 	Audit        *apiserver.Audit     // nil: no audit log
@@ -100,7 +102,7 @@ func Defaults() Config {
 	return Config{
 		Ports: Ports{
 			API: cluster.DefaultPort, Gossip: cluster.DefaultGossipPort, WireGuard: 7820, Kubelet: 10250,
-			Node: apiserver.PortRange{First: 30000, Last: 32767},
+			Node: allocation.PortRange{First: 30000, Last: 32767},
 		},
 		EvictAfter: 5 * time.Second, Rebalance: 5 * time.Minute,
 		Pods: Pods{
@@ -109,7 +111,7 @@ func Defaults() Config {
 		},
 		DNS:     dnsserver.Config{Domain: identity.DefaultSettings().Domain, LAN: dnsserver.LAN{Rate: 100}},
 		Ingress: ingress.Config{HTTP: 80, HTTPS: 443, Timeout: time.Minute},
-		Backups: Backups{Every: 24 * time.Hour, Keep: 7, Volumes: true},
+		Backups: schedule.Settings{Every: 24 * time.Hour, Keep: 7, Volumes: true},
 	}
 }
 
@@ -117,7 +119,7 @@ func Defaults() Config {
 type Ports struct {
 	API, Gossip, WireGuard uint16
 	Kubelet                uint16 // 0: none
-	Node                   apiserver.PortRange
+	Node                   allocation.PortRange
 }
 
 // Between are those at which the other peers reach this one, as "6443/tcp".

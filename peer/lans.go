@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
@@ -58,9 +58,9 @@ func lanStrangers(p *Peer) func(context.Context, []netip.Addr) (map[netip.Addr]s
 }
 
 // lanProblems are those of the addresses that this peer and its pods have on LANs.
-func lanProblems(p *Peer) func() []adminapi.Problem {
+func lanProblems(p *Peer) func() []adminwire.Problem {
 	lister := p.api.Informers().Core().V1().Pods().Lister()
-	return func() (all []adminapi.Problem) {
+	return func() (all []adminwire.Problem) {
 		n, can := p.network.(onLANs)
 		if !can {
 			return nil
@@ -68,7 +68,7 @@ func lanProblems(p *Peer) func() []adminapi.Problem {
 		if c := n.AddressConflict(); c != nil {
 			what := fmt.Sprintf("the device with the MAC address %s also uses the peer's address %s, "+
 				"so clients and other peers reach either one", c.MAC, c.Address)
-			all = append(all, adminapi.OnPeer(p.id.Name(), "conflict/"+c.Address.String(), adminapi.Critical, what, announce.RivalCure))
+			all = append(all, adminwire.OnPeer(p.id.Name(), "conflict/"+c.Address.String(), adminwire.Critical, what, announce.RivalCure))
 		}
 		faults := n.LANFaults()
 		if len(faults) == 0 {
@@ -78,12 +78,12 @@ func lanProblems(p *Peer) func() []adminapi.Problem {
 		for _, pod := range pods {
 			if f := faults[string(pod.UID)]; f != nil {
 				what := fmt.Sprintf("the LAN does not reach pod %s/%s at %s: %s", pod.Namespace, pod.Name, f.Address, f.What)
-				problem := adminapi.OnPeer(p.id.Name(), "lan-address/"+f.Address.String(), adminapi.Critical, what, f.Do)
-				problem.Object = adminapi.Object{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name}
+				problem := adminwire.OnPeer(p.id.Name(), "lan-address/"+f.Address.String(), adminwire.Critical, what, f.Do)
+				problem.Object = adminwire.Object{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name}
 				all = append(all, problem)
 			}
 		}
-		slices.SortFunc(all, func(a, b adminapi.Problem) int { return cmp.Compare(a.ID, b.ID) })
+		slices.SortFunc(all, func(a, b adminwire.Problem) int { return cmp.Compare(a.ID, b.ID) })
 		return all
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/admin/status/collect"
 	"github.com/rundigitalplatform/rookery/admin/status/netcheck"
 	"github.com/rundigitalplatform/rookery/admin/status/selfcheck"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness/disk"
 	"github.com/rundigitalplatform/rookery/internal/host/sockets"
@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/network/nft"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/network/routes"
 	"github.com/rundigitalplatform/rookery/network/services"
 	"github.com/rundigitalplatform/rookery/node"
@@ -97,7 +98,7 @@ func gateOf(m Mounts, process gate.Process) relay.Gate {
 // Folders are the live folders of a machine. [folders.Manager] has the contracts.
 type Folders interface {
 	Run(context.Context) error
-	Problems() []adminapi.Problem
+	Problems() []adminwire.Problem
 }
 
 // Packets are the machine's devices, routes and packet rules. Package network has the contracts.
@@ -139,7 +140,7 @@ type PodNetwork interface {
 	// Status.
 	collect.Network
 	netcheck.Network
-	Masqueraded() []network.Peer
+	Masqueraded() []overlay.Peer
 	PublishingErr() error
 	StandInsErr() error
 }

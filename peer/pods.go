@@ -22,6 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/private"
 	"github.com/rundigitalplatform/rookery/network"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/network/policy"
 	"github.com/rundigitalplatform/rookery/network/routes"
 	"github.com/rundigitalplatform/rookery/node"
@@ -82,7 +83,7 @@ func (p *Peer) composeNetwork(self cluster.Peer) (err error) {
 	ports, settings, log := p.cfg.Ports, p.id.Settings(), p.log.With("component", "network")
 	packets := network.Config{
 		Address: p.addresses.Underlay(), Families: families(settings, self.PodCIDR), DNSPort: dnsPort(p.machine.Packets, settings),
-		Backend: p.registry.Backend(), Key: network.Key(p.id.WireGuardKey()), Port: int(ports.WireGuard),
+		Backend: p.registry.Backend(), Key: overlay.Key(p.id.WireGuardKey()), Port: int(ports.WireGuard),
 		WireGuard: p.cfg.WireGuard, Began: p.members.SetWireGuardStarted,
 		Dir: filepath.Join(p.cfg.DataDir, "network"), ManualFirewall: p.cfg.ManualFirewall, Log: log,
 		Reserved: map[string]uint16{

@@ -1,12 +1,12 @@
 package peer
 
-import "github.com/rundigitalplatform/rookery/admin/adminapi"
+import "github.com/rundigitalplatform/rookery/api/adminwire"
 
 // roomProblems are the disks of this peer that have little room left.
-func roomProblems(p *Peer) func() []adminapi.Problem {
-	return func() (all []adminapi.Problem) {
+func roomProblems(p *Peer) func() []adminwire.Problem {
+	return func() (all []adminwire.Problem) {
 		p.agent.RoomFaults(func(id, what, do string) {
-			all = append(all, adminapi.OnPeer(p.id.Name(), id, adminapi.Warning, what, do))
+			all = append(all, adminwire.OnPeer(p.id.Name(), id, adminwire.Warning, what, do))
 		})
 		return all
 	}

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/api/sitewire"
 	"github.com/rundigitalplatform/rookery/cluster/siteconfig"
@@ -62,9 +62,9 @@ func refusePublished(port string, services []*corev1.Service) error {
 
 func settingsStore(p *Peer) siteconfig.Store { return siteconfig.Store{Store: p.store, Keys: p.keys} }
 
-func settingsProblems(p *Peer) func() []adminapi.Problem {
+func settingsProblems(p *Peer) func() []adminwire.Problem {
 	if p.settings == nil {
-		return func() []adminapi.Problem { return nil }
+		return func() []adminwire.Problem { return nil }
 	}
 	return p.settings.Problems
 }

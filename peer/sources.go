@@ -11,8 +11,8 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/apps/delivery/errand"
 	"github.com/rundigitalplatform/rookery/apps/delivery/supervise"
 	"github.com/rundigitalplatform/rookery/node"
@@ -52,9 +52,9 @@ func newErrands(p *Peer, as *caller.Caller) *errands.Routes {
 }
 
 // unfollowedSources is asked on every peer, since the leader that it is about knows nothing of Sources.
-func unfollowedSources(p *Peer) func() []adminapi.Problem {
+func unfollowedSources(p *Peer) func() []adminwire.Problem {
 	tooOld := leaderWithout(p, node.SourcesFeature)
-	return func() []adminapi.Problem {
+	return func() []adminwire.Problem {
 		leader := tooOld()
 		if leader == "" {
 			return nil

@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup/backups"
 	"github.com/rundigitalplatform/rookery/admin/console"
 	"github.com/rundigitalplatform/rookery/admin/status"
@@ -19,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/status/declared"
 	"github.com/rundigitalplatform/rookery/admin/status/monitor"
 	"github.com/rundigitalplatform/rookery/admin/status/selfcheck"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/sitewire"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/network"
@@ -44,7 +44,7 @@ func (p *Peer) composeStatus() error {
 		Leader: p.store.Leader, Alive: p.live.Alive, Admin: p.remote.Admin, Log: p.log.With("component", "alerts"),
 		Sources: p.sources.Sources, Console: func() string { return ownConsole(p.siteConsoles(), p.roster.Consoles()) },
 		// The monitor is made below: the troubles of alerts are among its problems.
-		Problems: func() ([]adminapi.Problem, bool) { return p.monitor.WithEndings() },
+		Problems: func() ([]adminwire.Problem, bool) { return p.monitor.WithEndings() },
 	})
 	p.collector = collect.New(collect.Config{
 		Daemon: collect.Daemon{
@@ -67,7 +67,7 @@ func (p *Peer) composeStatus() error {
 			SelfChecks: p.newSelfCheck().Problems, Unreached: p.prober.Unreached, FencedPod: fencedPod(p),
 			UnreadyPod: func(uid types.UID) (corev1.PodStatus, bool) { return p.agent.UnreadyPod(uid) },
 			NeedsLease: func(pod *corev1.Pod) bool { return p.holder.Applies(pod) },
-			Volumes: func(ctx context.Context) []adminapi.Problem {
+			Volumes: func(ctx context.Context) []adminwire.Problem {
 				return append(p.volumes.Survey.Problems(ctx), p.operations.routes.Problems()...)
 			},
 		},
@@ -91,9 +91,9 @@ func lanReport(p *Peer) func() *sitewire.Report {
 }
 
 // unsavedData is told by the leader, whose settings count.
-func unsavedData(p *Peer) func() []adminapi.Problem {
+func unsavedData(p *Peer) func() []adminwire.Problem {
 	lister := p.api.Informers().Core().V1().PersistentVolumes().Lister()
-	return func() []adminapi.Problem {
+	return func() []adminwire.Problem {
 		to, unread := p.backupSite.Settings() // which is a problem of its own
 		volumes, err := lister.List(labels.Everything())
 		if p.store.Leader() != p.id.Name() || unread != nil || err != nil {
@@ -104,10 +104,10 @@ func unsavedData(p *Peer) func() []adminapi.Problem {
 }
 
 // shareProblems are those of the NFS and SMB shares that this peer's pods have mounted.
-func shareProblems(p *Peer) func() []adminapi.Problem {
-	return func() (all []adminapi.Problem) {
+func shareProblems(p *Peer) func() []adminwire.Problem {
+	return func() (all []adminwire.Problem) {
 		p.agent.ShareFaults(func(share, what, do string) {
-			all = append(all, adminapi.OnPeer(p.id.Name(), "share/"+strings.TrimLeft(share, "/"), adminapi.Critical, what, do))
+			all = append(all, adminwire.OnPeer(p.id.Name(), "share/"+strings.TrimLeft(share, "/"), adminwire.Critical, what, do))
 		})
 		return all
 	}
@@ -136,10 +136,10 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		ClientTunnel: p.network.PublishingErr,
 	}
 	var conflicts func() []announce.Conflict
-	siteProblems := func() []adminapi.Problem { return nil }
+	siteProblems := func() []adminwire.Problem { return nil }
 	if p.announcer != nil {
 		loops.Announcements, conflicts = p.announcer.Err, p.announcer.Conflicts
-		siteProblems = func() []adminapi.Problem { return p.site.Problems(p.announcer.Occupied(), p.announcer.Report()) }
+		siteProblems = func() []adminwire.Problem { return p.site.Problems(p.announcer.Occupied(), p.announcer.Report()) }
 	}
 	return selfcheck.New(selfcheck.Config{
 		Self: p.id.Name(), DataDir: cfg.DataDir, Settings: p.id.Settings(), Leader: p.store.Leader,
@@ -152,7 +152,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
 			Masqueraded: p.network.Masqueraded, PublishedOn: p.balancer.PublishedOn, ListeningOn: p.hosts.ListeningOn,
 		},
-		More: []func() []adminapi.Problem{
+		More: []func() []adminwire.Problem{
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
 			unsavedData(p), p.backupSite.Problems, p.deviceProblems, p.signerProblems, shareProblems(p),
 			p.volumes.Binder.Problems, p.backupSite.PlaceProblems, siteProblems, settingsProblems(p),
@@ -168,11 +168,11 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 }
 
 // deviceProblems are those of device plugins and DRA drivers, and of pods that lack a device.
-func (p *Peer) deviceProblems() (all []adminapi.Problem) {
+func (p *Peer) deviceProblems() (all []adminwire.Problem) {
 	p.agent.DeviceFaults(func(id, what, do string) {
-		problem := adminapi.OnPeer(p.id.Name(), id, adminapi.Warning, what, do)
+		problem := adminwire.OnPeer(p.id.Name(), id, adminwire.Warning, what, do)
 		if strings.HasPrefix(id, "device-plugin/") || strings.HasPrefix(id, "dra-driver/") {
-			problem.Early = adminapi.Remark // plugins register again after each restart
+			problem.Early = adminwire.Remark // plugins register again after each restart
 		}
 		all = append(all, problem)
 	})
@@ -180,10 +180,10 @@ func (p *Peer) deviceProblems() (all []adminapi.Problem) {
 }
 
 // signerProblems are those of the certificates of pods. Each pod begins without one, also after a restart of the daemon.
-func (p *Peer) signerProblems() (all []adminapi.Problem) {
+func (p *Peer) signerProblems() (all []adminwire.Problem) {
 	p.agent.CertificateFaults(func(id, what, do string) {
-		problem := adminapi.OnPeer(p.id.Name(), id, adminapi.Warning, what, do)
-		problem.Early = adminapi.Hidden
+		problem := adminwire.OnPeer(p.id.Name(), id, adminwire.Warning, what, do)
+		problem.Early = adminwire.Hidden
 		all = append(all, problem)
 	})
 	return all

@@ -9,22 +9,23 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/alert"
 	"github.com/rundigitalplatform/rookery/admin/alert/notify"
 	"github.com/rundigitalplatform/rookery/admin/alert/plan"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // maxAlertBody is more than the ledger of a site with ten thousand problems.
 const maxAlertBody = 32 << 20
 
 func (s *Server) handleAlerts(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+Prefix+"alerts", func(w http.ResponseWriter, r *http.Request) { s.reply(w, s.senderStatus(r.Context()), nil) })
-	mux.HandleFunc("GET "+Prefix+"alerts/self", func(w http.ResponseWriter, _ *http.Request) { s.reply(w, s.Alerts.Status(), nil) })
-	mux.HandleFunc("POST "+Prefix+"alerts/test", s.testAlerts)
-	mux.HandleFunc("POST "+Prefix+"alerts/test/self", func(w http.ResponseWriter, r *http.Request) { s.reply(w, s.Alerts.Test(r.Context()), nil) })
-	mux.HandleFunc("POST "+Prefix+"alerts/exchange", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET "+adminwire.Prefix+"alerts", func(w http.ResponseWriter, r *http.Request) { s.reply(w, s.senderStatus(r.Context()), nil) })
+	mux.HandleFunc("GET "+adminwire.Prefix+"alerts/self", func(w http.ResponseWriter, _ *http.Request) { s.reply(w, s.Alerts.Status(), nil) })
+	mux.HandleFunc("POST "+adminwire.Prefix+"alerts/test", s.testAlerts)
+	mux.HandleFunc("POST "+adminwire.Prefix+"alerts/test/self", func(w http.ResponseWriter, r *http.Request) { s.reply(w, s.Alerts.Test(r.Context()), nil) })
+	mux.HandleFunc("POST "+adminwire.Prefix+"alerts/exchange", func(w http.ResponseWriter, r *http.Request) {
 		if note := (plan.Note{}); s.readAlertBody(w, r, &note) {
 			s.reply(w, s.Alerts.Exchange(note), nil)
 		}
 	})
-	mux.HandleFunc("POST "+Prefix+"alerts/relay", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+adminwire.Prefix+"alerts/relay", func(w http.ResponseWriter, r *http.Request) {
 		if relay := (alert.Relay{}); s.readAlertBody(w, r, &relay) {
 			s.reply(w, s.Alerts.Relay(r.Context(), relay), nil)
 		}

@@ -12,9 +12,6 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 )
 
-// Prefix begins every path of this API.
-const Prefix = adminwire.Prefix
-
 // Group may use this API, as it may use all of the Kubernetes API.
 const Group = "system:masters"
 
@@ -97,8 +94,8 @@ type Status struct {
 	Change   string     `json:"change,omitempty"` // what the cluster wants instead, if the peer has not followed yet
 	Engine   string     `json:"engine"`           // "podman 4.3.1 (runc)", or why it does not answer
 	// Problems are for a human: what is wrong and what to do, the gravest first. Remarks are worth knowing, and not wrong.
-	Problems []Problem `json:"problems,omitempty"`
-	Remarks  []Problem `json:"remarks,omitempty"`
+	Problems []adminwire.Problem `json:"problems,omitempty"`
+	Remarks  []adminwire.Problem `json:"remarks,omitempty"`
 	// Survival is zero in the status of an earlier version.
 	Survival Survival `json:"survival,omitzero"`
 	// Addresses are the site's; empty: it has none.
@@ -125,9 +122,9 @@ type Survival struct {
 
 // Risk is something that would not survive the loss of a machine, or of which that is not known.
 type Risk struct {
-	Peer   string `json:"peer,omitempty"` // that machine; empty: it is not known
-	What   string `json:"what"`
-	Object Object `json:"object,omitzero"` // zero: the quorum, or everything
+	Peer   string           `json:"peer,omitempty"` // that machine; empty: it is not known
+	What   string           `json:"what"`
+	Object adminwire.Object `json:"object,omitzero"` // zero: the quorum, or everything
 }
 
 // Pods counts pods by what they are up to.

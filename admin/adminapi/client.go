@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster/keyring"
 	"github.com/rundigitalplatform/rookery/cluster/rotation"
 	"github.com/rundigitalplatform/rookery/control/rollout"
@@ -114,13 +115,13 @@ func (c *Client) LoadImage(ctx context.Context, archive io.Reader, peer string, 
 }
 
 func (c *Client) call(ctx context.Context, method, path string, into any) error {
-	return peerhttp.At(c.Base, c.HTTP).Call(ctx, method, Prefix+path, nil, into)
+	return peerhttp.At(c.Base, c.HTTP).Call(ctx, method, adminwire.Prefix+path, nil, into)
 }
 
 func (c *Client) post(ctx context.Context, path string, body, into any) error {
-	return peerhttp.At(c.Base, c.HTTP).Call(ctx, http.MethodPost, Prefix+path, body, into)
+	return peerhttp.At(c.Base, c.HTTP).Call(ctx, http.MethodPost, adminwire.Prefix+path, body, into)
 }
 
 func (c *Client) open(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
-	return peerhttp.At(c.Base, c.HTTP).Open(ctx, method, Prefix+path, body)
+	return peerhttp.At(c.Base, c.HTTP).Open(ctx, method, adminwire.Prefix+path, body)
 }

@@ -4,15 +4,16 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster/gossipkey"
 )
 
 func (s *Server) handleGossipKey(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+Prefix+"rotations/gossip", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET "+adminwire.Prefix+"rotations/gossip", func(w http.ResponseWriter, _ *http.Request) {
 		progress, err := s.Gossip.Progress()
 		s.reply(w, progress, err)
 	})
-	mux.HandleFunc("POST "+Prefix+"rotations/gossip", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+adminwire.Prefix+"rotations/gossip", func(w http.ResponseWriter, r *http.Request) {
 		s.reply(w, struct{}{}, s.Gossip.Rotate(r.Context()))
 	})
 }

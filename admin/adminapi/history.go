@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster"
 )
 
@@ -63,7 +64,7 @@ func (s *Server) handleHistory(mux *http.ServeMux) {
 	for path, answer := range map[string]func(*http.Request) (any, error){
 		"usage": s.usage, "usage/self": s.ownUsage, "crashes": s.crashes, "crashes/self": s.ownCrashes, "diagnoses/{peer}": s.diagnosis,
 	} {
-		mux.HandleFunc("GET "+Prefix+path, func(w http.ResponseWriter, r *http.Request) {
+		mux.HandleFunc("GET "+adminwire.Prefix+path, func(w http.ResponseWriter, r *http.Request) {
 			v, err := answer(r)
 			s.reply(w, v, err)
 		})

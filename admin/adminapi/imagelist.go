@@ -19,27 +19,23 @@ type ImageList struct {
 	// Silent are the peers that did not tell of theirs, and why.
 	Silent map[string]string `json:"silent,omitempty"`
 	// Newer are the images that registries have for the tags of running workloads.
-	Newer []NewerImage `json:"newer,omitempty"`
+	Newer []adminwire.NewerImage `json:"newer,omitempty"`
 }
-
-type NewerImage = adminwire.NewerImage
 
 // Image is one that peers have or should have. The same name is on several if they differ, also by architecture.
 type Image struct {
-	ID      string     `json:"id,omitempty"` // empty: no peer that answers has it
-	Names   []string   `json:"names,omitempty"`
-	Digests []string   `json:"digests,omitempty"`
-	Size    int64      `json:"size"` // in bytes, unpacked
-	Peers   []string   `json:"peers,omitempty"`
-	Uses    []ImageUse `json:"uses,omitempty"`
-	Created time.Time  `json:"created,omitzero"` // when it was built
+	ID      string               `json:"id,omitempty"` // empty: no peer that answers has it
+	Names   []string             `json:"names,omitempty"`
+	Digests []string             `json:"digests,omitempty"`
+	Size    int64                `json:"size"` // in bytes, unpacked
+	Peers   []string             `json:"peers,omitempty"`
+	Uses    []adminwire.ImageUse `json:"uses,omitempty"`
+	Created time.Time            `json:"created,omitzero"` // when it was built
 	// Next are the workloads of Uses that would start with it on a peer, and are not known there to have run it last.
 	Next []string `json:"next,omitempty"`
 	// Missing are the peers that should have it and do not, and why.
 	Missing map[string]string `json:"missing,omitempty"`
 }
-
-type ImageUse = adminwire.ImageUse
 
 // imagesTimeout is for a peer whose engine is busy.
 const imagesTimeout = 15 * time.Second
@@ -144,7 +140,7 @@ func addImage(rows map[string]*Image, key string, part Image) {
 	row.Names, row.Digests, row.Peers = union(row.Names, part.Names), union(row.Digests, part.Digests), union(row.Peers, part.Peers)
 	row.Size, row.Created = max(row.Size, part.Size), cmp.Or(row.Created, part.Created)
 	row.Next = union(row.Next, part.Next)
-	row.Uses = slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(row.Uses, part.Uses)), func(a, b ImageUse) int {
+	row.Uses = slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(row.Uses, part.Uses)), func(a, b adminwire.ImageUse) int {
 		return cmp.Or(cmp.Compare(a.Workload, b.Workload), cmp.Compare(a.Ref, b.Ref))
 	}))
 	maps.Copy(row.Missing, part.Missing)

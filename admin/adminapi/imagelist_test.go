@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 func TestMergeImages(t *testing.T) {
-	web, lost := []ImageUse{{"n/deployment/web", "app:1"}}, []ImageUse{{"n/cronjob/c", "lost:1"}}
+	web, lost := []adminwire.ImageUse{{"n/deployment/web", "app:1"}}, []adminwire.ImageUse{{"n/cronjob/c", "lost:1"}}
 	var got []string
 	for _, row := range mergeImages([]Image{
 		{Uses: web, Missing: map[string]string{"h3": "no room"}},

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/host/system"
 )
 
@@ -21,7 +22,7 @@ type Images struct {
 	// List has this peer's images, and a row without an id for each use whose image it should have and has not.
 	List func(context.Context) []Image
 	// Newer has the images whose tag has moved. It may be nil.
-	Newer func() ([]NewerImage, error)
+	Newer func() ([]adminwire.NewerImage, error)
 	// Open reads a layer or a configuration for a backup, from whichever peer has it. It may be nil.
 	Open func(ctx context.Context, blob backup.Blob, config bool) (io.ReadCloser, error)
 	// Spool is a directory with room for an archive.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
@@ -18,11 +19,11 @@ type PoolChange struct {
 }
 
 func (s *Server) handlePools(mux *http.ServeMux) {
-	mux.HandleFunc("GET "+Prefix+"pools", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET "+adminwire.Prefix+"pools", func(w http.ResponseWriter, r *http.Request) {
 		all, err := s.Volumes.Pools(r.Context())
 		s.reply(w, all, err)
 	})
-	mux.HandleFunc("POST "+Prefix+"pools/{peer}/{name}", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+adminwire.Prefix+"pools/{peer}/{name}", func(w http.ResponseWriter, r *http.Request) {
 		s.reply(w, struct{}{}, s.changePool(r))
 	})
 }

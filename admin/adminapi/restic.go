@@ -6,6 +6,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/backup"
 	"github.com/rundigitalplatform/rookery/admin/backup/restic"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // Restic runs restic on the peer that has a volume. [Client] is one, too. A call lasts as long as restic does, and
@@ -24,20 +25,20 @@ type ResticRestore struct {
 }
 
 func (s *Server) handleRestic(mux *http.ServeMux) {
-	mux.HandleFunc("POST "+Prefix+"restic/repository", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+adminwire.Prefix+"restic/repository", func(w http.ResponseWriter, r *http.Request) {
 		if s.decodeQuestion(w, r, &struct{}{}) { // only once the body is read is a lost client noticed
 			opened, err := s.Volumes.Restic.OpenRestic(r.Context())
 			s.reply(w, opened, err)
 		}
 	})
-	mux.HandleFunc("POST "+Prefix+"restic/snapshots", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+adminwire.Prefix+"restic/snapshots", func(w http.ResponseWriter, r *http.Request) {
 		var job restic.Job
 		if s.decodeQuestion(w, r, &job) {
 			saved, err := s.Volumes.Restic.SaveToRestic(r.Context(), job)
 			s.reply(w, saved, err)
 		}
 	})
-	mux.HandleFunc("POST "+Prefix+"restic/restores", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+adminwire.Prefix+"restic/restores", func(w http.ResponseWriter, r *http.Request) {
 		var request ResticRestore
 		if s.decodeQuestion(w, r, &request) {
 			s.reply(w, struct{}{}, s.Volumes.Restic.RestoreFromRestic(r.Context(), request))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/alert"
 	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/gossipkey"
 	"github.com/rundigitalplatform/rookery/cluster/keyring"
@@ -64,42 +65,42 @@ type Server struct {
 // Handler returns the HTTP handler of s.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+Prefix+"status", func(w http.ResponseWriter, r *http.Request) { s.reply(w, s.Status(r.Context()), nil) })
-	mux.HandleFunc("GET "+Prefix+"peers", func(w http.ResponseWriter, _ *http.Request) { s.reply(w, s.Peers(), nil) })
-	mux.HandleFunc("DELETE "+Prefix+"peers/{name}", s.removePeer)
-	mux.HandleFunc("GET "+Prefix+"tokens", s.listTokens)
-	mux.HandleFunc("POST "+Prefix+"tokens", s.createToken)
-	mux.HandleFunc("DELETE "+Prefix+"tokens/{id}", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET "+adminwire.Prefix+"status", func(w http.ResponseWriter, r *http.Request) { s.reply(w, s.Status(r.Context()), nil) })
+	mux.HandleFunc("GET "+adminwire.Prefix+"peers", func(w http.ResponseWriter, _ *http.Request) { s.reply(w, s.Peers(), nil) })
+	mux.HandleFunc("DELETE "+adminwire.Prefix+"peers/{name}", s.removePeer)
+	mux.HandleFunc("GET "+adminwire.Prefix+"tokens", s.listTokens)
+	mux.HandleFunc("POST "+adminwire.Prefix+"tokens", s.createToken)
+	mux.HandleFunc("DELETE "+adminwire.Prefix+"tokens/{id}", func(w http.ResponseWriter, r *http.Request) {
 		s.reply(w, struct{}{}, s.Tokens.Revoke(r.Context(), r.PathValue("id")))
 	})
-	mux.HandleFunc("PUT "+Prefix+"network/backend/{kind}", s.setBackend)
-	mux.HandleFunc("GET "+Prefix+"net/services/{namespace}/{name}", s.netService)
-	mux.HandleFunc("GET "+Prefix+"net/check", s.netCheck)
-	mux.HandleFunc("GET "+Prefix+"net/check/self", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("PUT "+adminwire.Prefix+"network/backend/{kind}", s.setBackend)
+	mux.HandleFunc("GET "+adminwire.Prefix+"net/services/{namespace}/{name}", s.netService)
+	mux.HandleFunc("GET "+adminwire.Prefix+"net/check", s.netCheck)
+	mux.HandleFunc("GET "+adminwire.Prefix+"net/check/self", func(w http.ResponseWriter, r *http.Request) {
 		s.reply(w, s.Net.Check(r.Context()), nil)
 	})
-	mux.HandleFunc("GET "+Prefix+"backup", s.backup)
-	mux.HandleFunc("GET "+Prefix+"backup/blobs/{digest}", s.readBlob)
-	mux.HandleFunc("GET "+Prefix+"rotations/secrets", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET "+adminwire.Prefix+"backup", s.backup)
+	mux.HandleFunc("GET "+adminwire.Prefix+"backup/blobs/{digest}", s.readBlob)
+	mux.HandleFunc("GET "+adminwire.Prefix+"rotations/secrets", func(w http.ResponseWriter, _ *http.Request) {
 		progress, err := s.Secrets.Progress()
 		s.reply(w, progress, err)
 	})
-	mux.HandleFunc("POST "+Prefix+"rotations/secrets", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+adminwire.Prefix+"rotations/secrets", func(w http.ResponseWriter, r *http.Request) {
 		s.reply(w, struct{}{}, s.Secrets.Rotate(r.Context()))
 	})
-	mux.HandleFunc("GET "+Prefix+"rotations/ca", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET "+adminwire.Prefix+"rotations/ca", func(w http.ResponseWriter, _ *http.Request) {
 		progress, err := s.CA.Progress()
 		s.reply(w, progress, err)
 	})
-	mux.HandleFunc("POST "+Prefix+"rotations/ca", s.rotateCA)
-	mux.HandleFunc("GET "+Prefix+"answers", func(w http.ResponseWriter, _ *http.Request) { s.reply(w, s.Answers(), nil) })
-	mux.HandleFunc("POST "+Prefix+"images", s.loadImage)
-	mux.HandleFunc("GET "+Prefix+"images", s.listImages)
-	mux.HandleFunc("GET "+Prefix+"volumes", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST "+adminwire.Prefix+"rotations/ca", s.rotateCA)
+	mux.HandleFunc("GET "+adminwire.Prefix+"answers", func(w http.ResponseWriter, _ *http.Request) { s.reply(w, s.Answers(), nil) })
+	mux.HandleFunc("POST "+adminwire.Prefix+"images", s.loadImage)
+	mux.HandleFunc("GET "+adminwire.Prefix+"images", s.listImages)
+	mux.HandleFunc("GET "+adminwire.Prefix+"volumes", func(w http.ResponseWriter, r *http.Request) {
 		all, err := s.Volumes.List(r.Context())
 		s.reply(w, all, err)
 	})
-	mux.HandleFunc("POST "+Prefix+"trial", s.tryPod)
+	mux.HandleFunc("POST "+adminwire.Prefix+"trial", s.tryPod)
 	s.handleGossipKey(mux)
 	s.handleAlerts(mux)
 	s.handleKept(mux)
@@ -107,20 +108,20 @@ func (s *Server) Handler() http.Handler {
 	s.handleRestic(mux)
 	s.handleSite(mux)
 	if s.Problems != nil {
-		mux.Handle(Prefix+"problems/", s.Problems)
+		mux.Handle(adminwire.Prefix+"problems/", s.Problems)
 	}
 	if s.Bundles != nil {
-		mux.Handle(Prefix+"bundles/", s.Bundles)
+		mux.Handle(adminwire.Prefix+"bundles/", s.Bundles)
 	}
 	s.handleHistory(mux)
-	mux.HandleFunc("GET "+Prefix+"archives/{volume}", s.readVolume)
-	mux.HandleFunc("PUT "+Prefix+"archives/{volume}", s.fillVolume)
-	mux.HandleFunc("GET "+Prefix+"mounts/{namespace}/{name}", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET "+adminwire.Prefix+"archives/{volume}", s.readVolume)
+	mux.HandleFunc("PUT "+adminwire.Prefix+"archives/{volume}", s.fillVolume)
+	mux.HandleFunc("GET "+adminwire.Prefix+"mounts/{namespace}/{name}", func(w http.ResponseWriter, r *http.Request) {
 		s.Volumes.Mount.ServeHTTP(w, r)
 	})
-	mux.HandleFunc(Prefix+"debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc(Prefix+"debug/pprof/trace", pprof.Trace)
-	mux.HandleFunc(Prefix+"debug/pprof/{name}", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc(adminwire.Prefix+"debug/pprof/profile", pprof.Profile)
+	mux.HandleFunc(adminwire.Prefix+"debug/pprof/trace", pprof.Trace)
+	mux.HandleFunc(adminwire.Prefix+"debug/pprof/{name}", func(w http.ResponseWriter, r *http.Request) {
 		pprof.Handler(r.PathValue("name")).ServeHTTP(w, r)
 	})
 	return mux

@@ -19,20 +19,14 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/session"
 )
 
-// Volume is a persistent volume of this cluster's own.
-type Volume = inventory.Volume
-
-// VolumeCopy is what another peer has of a volume.
-type VolumeCopy = inventory.Copy
-
 // Volumes is what is asked of this peer about the cluster's own persistent volumes.
 type Volumes struct {
-	List func(context.Context) ([]Volume, error)
+	List func(context.Context) ([]inventory.Volume, error)
 	// Kept lists kept data, and Discard deletes that with an ID.
-	Kept    func(context.Context) (KeptData, error)
+	Kept    func(context.Context) (inventory.KeptData, error)
 	Discard func(ctx context.Context, id string) error
 	// Costs are what a promotion of a volume would begin with.
-	Costs func(ctx context.Context, volume string) (Promotion, error)
+	Costs func(ctx context.Context, volume string) (inventory.Promotion, error)
 	// Scrub has all peers read their volumes and copies, and waits for them.
 	Scrub func(context.Context) []inventory.Scrub
 	// Pools lists the pools of all peers, and ChangePool adds one to this peer or has it removed.
@@ -143,7 +137,7 @@ func withOriginalUser(r *http.Request) context.Context {
 }
 
 // Volumes lists the persistent volumes.
-func (c *Client) Volumes(ctx context.Context) (all []Volume, err error) {
+func (c *Client) Volumes(ctx context.Context) (all []inventory.Volume, err error) {
 	err = c.call(ctx, http.MethodGet, "volumes", &all)
 	return all, err
 }

@@ -4,12 +4,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 )
 
 // checkpoints are updates that cannot be taken back with their data, and applications that a restore keeps down.
-func (c comparison) checkpoints() (all []adminapi.Problem) {
+func (c comparison) checkpoints() (all []adminwire.Problem) {
 	for _, cp := range c.Checkpoints {
 		if p := c.ofCheckpoint(cp); p.What != "" {
 			all = append(all, c.about(checkpoint.Kind, cp, p))
@@ -18,54 +18,54 @@ func (c comparison) checkpoints() (all []adminapi.Problem) {
 	return all
 }
 
-func (c comparison) ofCheckpoint(cp *checkpoint.Checkpoint) adminapi.Problem {
+func (c comparison) ofCheckpoint(cp *checkpoint.Checkpoint) adminwire.Problem {
 	switch status := cp.Status; {
 	case status.Phase == checkpoint.Skipped && len(status.Volumes) > 0 && !cp.Blocks() && !c.superseded(cp):
-		return adminapi.Problem{
+		return adminwire.Problem{
 			ID: "skipped", What: reasoned("was not taken, so its update cannot be undone with its data", status.Message),
 			Do:   "check its volumes with `rookery volumes` before the next update. " + dismissal(cp),
-			Cure: adminapi.Cure{Action: adminapi.CureDelete, Label: "Delete the Checkpoint"},
+			Cure: adminwire.Cure{Action: adminwire.CureDelete, Label: "Delete the Checkpoint"},
 		}
 	case cp.Blocks() && cp.LeaderUndoes() && c.isLast(cp):
 		var left []string
 		if undone := status.Outcome.Undone; undone != nil {
 			left = undone.Left
 		}
-		return adminapi.Problem{
+		return adminwire.Problem{
 			ID: "skipped", What: reasoned("was not taken, so its update was not started", status.Message, strings.Join(left, "; ")),
 			Do: "check its volumes with `rookery volumes`, and update again. To skip the checkpoint, annotate the workload with `" +
 				checkpoint.OptOutAnnotation + "=off` first. " + dismissal(cp),
-			Cure: adminapi.Cure{Action: adminapi.CureDelete, Label: "Delete the Checkpoint"},
+			Cure: adminwire.Cure{Action: adminwire.CureDelete, Label: "Delete the Checkpoint"},
 		}
 	case status.Phase == checkpoint.Restoring:
-		return adminapi.Problem{
-			ID: "restore", Severity: adminapi.Critical, Early: adminapi.Remark, Patience: busyTime,
+		return adminwire.Problem{
+			ID: "restore", Severity: adminwire.Critical, Early: adminwire.Remark, Patience: busyTime,
 			What: reasoned("is being restored, and its pods wait", status.Message),
 			Do: "wait, or check its volumes with `rookery volumes`. " + command("delete checkpoint", cp) + " aborts the restore, " +
 				"which may leave only some claims restored",
 		}
 	case status.Phase == checkpoint.Held:
-		return adminapi.Problem{
-			ID: "held", Severity: adminapi.Critical, Early: adminapi.Remark, Patience: busyTime,
+		return adminwire.Problem{
+			ID: "held", Severity: adminwire.Critical, Early: adminwire.Remark, Patience: busyTime,
 			What: reasoned("is restored, and its pods wait until the version from before the update is back", status.Message),
 			Do: "run the undo again; or put that version back, and run " +
 				command("patch checkpoint", cp, `--type merge -p '{"spec":{"restore":{"release":true}}}'`),
 		}
 	case cp.Asks():
-		return adminapi.Problem{
-			ID: "restore", Early: adminapi.Hidden, Patience: settleTime,
+		return adminwire.Problem{
+			ID: "restore", Early: adminwire.Hidden, Patience: settleTime,
 			What: "has a restore request that has not started",
 			Do: "run the undo again; or withdraw the request: " +
 				command("patch checkpoint", cp, `--type merge -p '{"spec":{"restore":null}}'`),
 		}
 	case status.Phase == checkpoint.Armed && cp.Pending() && status.Message != "":
-		return adminapi.Problem{
-			ID: "armed", Early: adminapi.Hidden, Patience: settleTime, What: reasoned("could not be taken now", status.Message),
+		return adminwire.Problem{
+			ID: "armed", Early: adminwire.Hidden, Patience: settleTime, What: reasoned("could not be taken now", status.Message),
 			Do: "check its volumes with `rookery volumes`; if this lasts, its update " +
 				map[bool]string{true: "is rolled back", false: "runs without a checkpoint"}[cp.Spec.Required],
 		}
 	}
-	return adminapi.Problem{}
+	return adminwire.Problem{}
 }
 
 // restoring tells whether an undo has stopped a workload on purpose. If that lasts, it is the Checkpoint's problem.

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/nas"
@@ -20,7 +20,7 @@ var patient = []string{"WaitForFirstConsumer", "WaitForPodScheduled", "Provision
 
 // Claims says of claims that get no volume what they wait for. events are those about a claim; they are
 // asked for few. A claim that waits for its first pod is as it should be.
-func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*corev1.PersistentVolumeClaim) []corev1.Event) (all []adminapi.Problem) {
+func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*corev1.PersistentVolumeClaim) []corev1.Event) (all []adminwire.Problem) {
 	claims = slices.Clone(claims)
 	slices.SortFunc(claims, func(a, b *corev1.PersistentVolumeClaim) int {
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
@@ -56,7 +56,7 @@ func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*
 		} else if volume.AwaitsFormerData(claim) {
 			do = "restore its data, or let it start empty. `rookery volumes kept` shows when the data expires. Its events: "
 		}
-		all = append(all, adminapi.Problem{
+		all = append(all, adminwire.Problem{
 			ID: "claim/" + claim.Namespace + "/" + claim.Name, Patience: settleTime, What: what, Do: do + command("describe pvc", claim),
 		})
 	}
@@ -64,7 +64,7 @@ func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*
 }
 
 // unprovisioned says of a waiting claim that it has been left to another provisioner than the cluster's own.
-func unprovisioned(claim *corev1.PersistentVolumeClaim) []adminapi.Problem {
+func unprovisioned(claim *corev1.PersistentVolumeClaim) []adminwire.Problem {
 	provisioner := claim.Annotations["volume.kubernetes.io/storage-provisioner"] // the binder sets it
 	if provisioner == "" || provisioner == volume.Driver || nas.Drives(provisioner) {
 		return nil
@@ -74,7 +74,7 @@ func unprovisioned(claim *corev1.PersistentVolumeClaim) []adminapi.Problem {
 	if own := nas.Instead(provisioner); own != "" {
 		do = "create the class again with the provisioner " + own + ", which takes the same parameters"
 	}
-	return []adminapi.Problem{{
+	return []adminwire.Problem{{
 		ID: "claim/" + name, Patience: settleTime,
 		What: fmt.Sprintf("claim %s has no volume: the provisioner %s of its StorageClass has made none", alias.Name(claim), provisioner),
 		Do:   do,
@@ -82,10 +82,10 @@ func unprovisioned(claim *corev1.PersistentVolumeClaim) []adminapi.Problem {
 }
 
 // unmodified says of a claim why its volume does not get the VolumeAttributesClass that it names.
-func unmodified(claim *corev1.PersistentVolumeClaim) (all []adminapi.Problem) {
+func unmodified(claim *corev1.PersistentVolumeClaim) (all []adminwire.Problem) {
 	for _, c := range claim.Status.Conditions {
 		if name := claim.Namespace + "/" + claim.Name; c.Type == corev1.PersistentVolumeClaimVolumeModifyVolumeError {
-			all = append(all, adminapi.Problem{
+			all = append(all, adminwire.Problem{
 				ID: "claim/" + name + "/attributes", Patience: settleTime,
 				What: alias.Called(claim) + " keeps its earlier attributes: " + c.Message,
 				Do:   "correct the class, or the claim's volumeAttributesClassName: " + command("edit pvc", claim),
@@ -96,7 +96,7 @@ func unmodified(claim *corev1.PersistentVolumeClaim) (all []adminapi.Problem) {
 }
 
 // unsynchronous says of a claim that asks to be synchronous that its volume cannot be.
-func (c comparison) unsynchronous(claim *corev1.PersistentVolumeClaim) []adminapi.Problem {
+func (c comparison) unsynchronous(claim *corev1.PersistentVolumeClaim) []adminwire.Problem {
 	if !volume.AsksForSynchrony(claim) {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (c comparison) unsynchronous(claim *corev1.PersistentVolumeClaim) []adminap
 	if pv == nil || volume.Kind(pv) == volume.KindReplicated {
 		return nil
 	}
-	return []adminapi.Problem{{
+	return []adminwire.Problem{{
 		ID:   "claim/" + claim.Namespace + "/" + claim.Name + "/synchronous",
 		What: alias.Called(claim) + " is not synchronous, although its annotation asks for that: its volume is not replicated",
 		Do: fmt.Sprintf("copy its data into a claim of the class %s; or remove the annotation %s: %s",
@@ -114,7 +114,7 @@ func (c comparison) unsynchronous(claim *corev1.PersistentVolumeClaim) []adminap
 
 // unreplicated reports a claim whose volume is local although its StorageClass does not ask for that. Up to version
 // 0.5.0, a class without a kind made such volumes.
-func (c comparison) unreplicated(claim *corev1.PersistentVolumeClaim) []adminapi.Problem {
+func (c comparison) unreplicated(claim *corev1.PersistentVolumeClaim) []adminwire.Problem {
 	pv := find(c.Volumes, func(pv *corev1.PersistentVolume) bool { return pv.Name == claim.Spec.VolumeName })
 	if pv == nil || volume.Kind(pv) != volume.KindLocal {
 		return nil
@@ -123,7 +123,7 @@ func (c comparison) unreplicated(claim *corev1.PersistentVolumeClaim) []adminapi
 	if class == nil || class.Provisioner != volume.Driver || volume.ClassKind(class) != volume.KindReplicated {
 		return nil
 	}
-	return []adminapi.Problem{{
+	return []adminwire.Problem{{
 		ID: "claim/" + claim.Namespace + "/" + claim.Name + "/replicas",
 		What: fmt.Sprintf("%s has a local volume without replicas, although new volumes of its StorageClass %s are replicated",
 			alias.Called(claim), class.Name),

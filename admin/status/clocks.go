@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 const (
@@ -16,7 +16,7 @@ const (
 )
 
 // clocks names those that are wrong: not as most others, or in the past.
-func (f Facts) clocks() []adminapi.Problem {
+func (f Facts) clocks() []adminwire.Problem {
 	if f.Now.IsZero() {
 		return nil
 	}
@@ -32,13 +32,13 @@ func (f Facts) clocks() []adminapi.Problem {
 	slices.Sort(all)
 	apart := all[len(all)-1] - all[0]
 	if f.Now.Year() < oldest && apart <= clockTolerance {
-		return []adminapi.Problem{wrongClock("cluster/clocks", fmt.Sprintf("the clock of peer %s is wrong: it is %s there", own, f.Now.Format(time.DateOnly)))}
+		return []adminwire.Problem{wrongClock("cluster/clocks", fmt.Sprintf("the clock of peer %s is wrong: it is %s there", own, f.Now.Format(time.DateOnly)))}
 	}
 	if len(all) == 2 && apart > clockTolerance {
 		what := fmt.Sprintf("the clocks of the two peers are %s apart; on %s it is %s", span(apart), own, f.Now.Format(time.DateTime))
-		return []adminapi.Problem{wrongClock("cluster/clocks", what)}
+		return []adminwire.Problem{wrongClock("cluster/clocks", what)}
 	}
-	var found []adminapi.Problem
+	var found []adminwire.Problem
 	most := all[len(all)/2]
 	for _, peer := range f.Status.Peers {
 		off, timed := ahead[peer.Name]
@@ -51,13 +51,13 @@ func (f Facts) clocks() []adminapi.Problem {
 		}
 		what := fmt.Sprintf("the clock of peer %s is %s %s the others: it is %s there",
 			peer.Name, span(off.Abs()), way, f.Now.Add(ahead[peer.Name]).Format(time.DateTime))
-		found = append(found, wrongClock(adminapi.PeerID(peer.Name, "clock"), what))
+		found = append(found, wrongClock(adminwire.PeerID(peer.Name, "clock"), what))
 	}
 	return found
 }
 
-func wrongClock(id, what string) adminapi.Problem {
-	return adminapi.Problem{ID: id, What: what, Patience: busyTime,
+func wrongClock(id, what string) adminwire.Problem {
+	return adminwire.Problem{ID: id, What: what, Patience: busyTime,
 		Do: "install chrony or systemd-timesyncd there, or set the clock with `date`; until then, tokens and users' certificates may be refused"}
 }
 

@@ -7,12 +7,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/alias"
 )
 
 // conditions are the problems of objects whose kinds have no rules here.
-func (c comparison) conditions() (all []adminapi.Problem) {
+func (c comparison) conditions() (all []adminwire.Problem) {
 	for _, obj := range c.Others {
 		if obj.GetDeletionTimestamp() != nil {
 			continue
@@ -28,7 +28,7 @@ func (c comparison) conditions() (all []adminapi.Problem) {
 			why = "no Gateway has accepted it: check its parentRefs"
 		}
 		if why != "" {
-			all = append(all, c.about(obj.GetKind(), obj, adminapi.Problem{What: "does not work: " + why, Early: adminapi.Hidden, Patience: patience}))
+			all = append(all, c.about(obj.GetKind(), obj, adminwire.Problem{What: "does not work: " + why, Early: adminwire.Hidden, Patience: patience}))
 		}
 	}
 	return all
@@ -64,14 +64,14 @@ func listed(in map[string]any, key string) (all []map[string]any) {
 }
 
 // storage compares claims with their volumes. Package survey says how the data is.
-func (c comparison) storage() (all []adminapi.Problem) {
+func (c comparison) storage() (all []adminwire.Problem) {
 	for _, claim := range c.Claims {
 		problems := Claims([]*corev1.PersistentVolumeClaim{claim}, c.Now, func(claim *corev1.PersistentVolumeClaim) []corev1.Event { return c.events(claim) })
 		want, has := claim.Spec.Resources.Requests.Storage(), claim.Status.Capacity.Storage()
 		if claim.Status.Phase == corev1.ClaimBound && want.Cmp(*has) > 0 {
 			name := claim.Namespace + "/" + claim.Name
-			problems = append(problems, adminapi.Problem{
-				ID: "claim/" + name + "/size", Early: adminapi.Hidden, Patience: busyTime,
+			problems = append(problems, adminwire.Problem{
+				ID: "claim/" + name + "/size", Early: adminwire.Hidden, Patience: busyTime,
 				What: reasoned(fmt.Sprintf("%s asks for %s and has %s", alias.Called(claim), want, has), c.warning(claim)),
 				Do:   "its events say why it is not expanded: " + command("describe pvc", claim),
 			})
@@ -79,14 +79,14 @@ func (c comparison) storage() (all []adminapi.Problem) {
 		problems = slices.Concat(problems, unmodified(claim), c.unsynchronous(claim), c.unreplicated(claim))
 		for _, p := range problems {
 			if accepted(claim) || c.accepting[claim.Namespace] {
-				p.Severity = adminapi.Remark
+				p.Severity = adminwire.Remark
 			}
 			all = append(all, p)
 		}
 	}
 	for _, pv := range c.Volumes {
 		if pv.Status.Phase == corev1.VolumeFailed {
-			all = append(all, c.about("PersistentVolume", pv, adminapi.Problem{What: reasoned("has failed", pv.Status.Message)}))
+			all = append(all, c.about("PersistentVolume", pv, adminwire.Problem{What: reasoned("has failed", pv.Status.Message)}))
 		}
 	}
 	return all

@@ -9,14 +9,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/replica/containernames"
 )
 
 // duplicateContainers are the Compose services that run under one container name. `compose up` refuses that, but an
 // earlier version did not, and two commands at once can both pass its check. Only a person knows which one is meant.
-func (c comparison) duplicateContainers() (all []adminapi.Problem) {
+func (c comparison) duplicateContainers() (all []adminwire.Problem) {
 	delegated := map[string]bool{}
 	for _, ns := range c.Namespaces {
 		delegated[ns.Name] = c.RBAC.Delegated(ns)
@@ -30,7 +30,7 @@ func (c comparison) duplicateContainers() (all []adminapi.Problem) {
 		}
 		byName[key] = append(byName[key], n)
 	}
-	problems := map[string]adminapi.Problem{} // one for each workload
+	problems := map[string]adminwire.Problem{} // one for each workload
 	for _, same := range byName {
 		slices.SortFunc(same, func(a, b containernames.Container) int {
 			return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Service, b.Service))
@@ -48,9 +48,9 @@ func (c comparison) duplicateContainers() (all []adminapi.Problem) {
 	return all
 }
 
-func duplicate(n, other containernames.Container) adminapi.Problem {
+func duplicate(n, other containernames.Container) adminwire.Problem {
 	const what = "runs the container %q of service %q, and so does %s: they may write to the same data"
-	p := adminapi.Problem{
+	p := adminwire.Problem{
 		ID: "container-name", Patience: settleTime,
 		What: fmt.Sprintf(what, n.Name, n.Service, fmt.Sprintf("service %q", other.Service)),
 		Do: "if a service was renamed, run `rookery compose up -d --remove-orphans` in the project's directory; " +

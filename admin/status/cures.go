@@ -11,33 +11,33 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
-	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/health"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/control/rollout"
 )
 
 // objectOf takes a kind as problems name it.
-func objectOf(kind string, obj metav1.Object) adminapi.Object {
+func objectOf(kind string, obj metav1.Object) adminwire.Object {
 	kind = cmp.Or(map[string]string{"pod": "Pod", "claim": "PersistentVolumeClaim"}[kind], kind)
-	return adminapi.Object{Kind: kind, Namespace: obj.GetNamespace(), Name: obj.GetName()}
+	return adminwire.Object{Kind: kind, Namespace: obj.GetNamespace(), Name: obj.GetName()}
 }
 
 // updateCure is the cure of a workload that is not as declared, if its update is the cause: a version that was taken
 // back can be tried again, and one whose own pods do not get on can be undone. A Source would apply it again.
-func (c comparison) updateCure(w workload) adminapi.Cure {
+func (c comparison) updateCure(w workload) adminwire.Cure {
 	if d, is := w.Object.(*appsv1.Deployment); is && w.Failure != "" && rollout.TakenBack(d.Status) != "" {
-		return adminapi.Cure{Action: adminapi.CureRetry, Label: "Try the update again"}
+		return adminwire.Cure{Action: adminwire.CureRetry, Label: "Try the update again"}
 	}
 	troubled := func(pod *corev1.Pod) bool {
 		return !podutil.IsPodReady(pod) && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName)) && c.volumeAway(pod) == nil &&
 			!interrupted(pod)
 	}
-	if w.GetLabels()[delivery.SourceLabel] == "" &&
+	if w.GetLabels()[workloads.SourceLabel] == "" &&
 		(w.Refused != "" || slices.ContainsFunc(c.podsOf[w.owner()], troubled)) && c.justUpdated(w.Object) {
-		return adminapi.Cure{Action: adminapi.CureUndo, Label: "Undo the update"}
+		return adminwire.Cure{Action: adminwire.CureUndo, Label: "Undo the update"}
 	}
-	return adminapi.Cure{}
+	return adminwire.Cure{}
 }
 
 // interrupted tells whether a container of a pod has stopped with its machine, and has not run again.
@@ -82,19 +82,19 @@ func (c comparison) justRevised(workload metav1.Object) bool {
 }
 
 // failedJobCure ends the problem of a Job that has failed: a later run that succeeds does, or its deletion.
-func failedJobCure(job *batchv1.Job) adminapi.Cure {
+func failedJobCure(job *batchv1.Job) adminwire.Cure {
 	if ref := metav1.GetControllerOfNoCopy(job); ref != nil && ref.Kind == "CronJob" {
 		return runNow()
 	}
-	return adminapi.Cure{Action: adminapi.CureDelete, Label: "Delete the Job"}
+	return adminwire.Cure{Action: adminwire.CureDelete, Label: "Delete the Job"}
 }
 
-func runNow() adminapi.Cure { return adminapi.Cure{Action: adminapi.CureRun, Label: "Run now"} }
+func runNow() adminwire.Cure { return adminwire.Cure{Action: adminwire.CureRun, Label: "Run now"} }
 
 // sourceCure is one of the actions that ask something of a Source.
-func sourceCure(action adminapi.Action) adminapi.Cure {
-	labels := map[adminapi.Action]string{
-		adminapi.CureSync: "Sync now", adminapi.CureSyncRetry: "Try this revision again", adminapi.CureResume: "End the hold",
+func sourceCure(action adminwire.Action) adminwire.Cure {
+	labels := map[adminwire.Action]string{
+		adminwire.CureSync: "Sync now", adminwire.CureSyncRetry: "Try this revision again", adminwire.CureResume: "End the hold",
 	}
-	return adminapi.Cure{Action: action, Label: labels[action]}
+	return adminwire.Cure{Action: action, Label: labels[action]}
 }

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -55,7 +55,7 @@ func TestObjectsAndCures(t *testing.T) {
 		"a new StatefulSet":             {func(o *Objects) { revised(o, "StatefulSet", time.Hour) }, "StatefulSet shop/web"},
 		"a StatefulSet, undone lately":  {func(o *Objects) { revised(o, "StatefulSet", time.Hour, week) }, "StatefulSet shop/web"},
 		"an update of a Source": {func(o *Objects) {
-			updated(o, "2", "ReplicaSetUpdated").Labels = map[string]string{delivery.SourceLabel: "site"}
+			updated(o, "2", "ReplicaSetUpdated").Labels = map[string]string{workloads.SourceLabel: "site"}
 		}, "Deployment shop/web"},
 		"a power cut after an update": {func(o *Objects) {
 			updated(o, "2", "ReplicaSetUpdated")

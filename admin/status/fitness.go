@@ -5,11 +5,12 @@ import (
 	"fmt"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 )
 
 // unfit is the problem of a peer that has a fault, or had one when it was last heard.
-func (f Facts) unfit(peer adminapi.PeerInfo) adminapi.Problem {
+func (f Facts) unfit(peer adminapi.PeerInfo) adminwire.Problem {
 	ports := fmt.Sprintf("check the load of %s, and that no firewall blocks %d/tcp to the other peers", peer.Name, f.Ports.API)
 	cure := map[fitness.Ability]string{
 		fitness.Disk: "check `dmesg`, `df -h` and `df -i` on " + peer.Name + "; free some space, " +
@@ -19,10 +20,10 @@ func (f Facts) unfit(peer adminapi.PeerInfo) adminapi.Problem {
 		fitness.Network: "run `rookery check` and `rookery net check` on " + peer.Name,
 		fitness.State:   ports, fitness.Lease: ports,
 	}
-	p := adminapi.Problem{
-		ID: adminapi.PeerID(peer.Name, adminapi.Unfit), Severity: adminapi.Critical, Patience: electionTime,
+	p := adminwire.Problem{
+		ID: adminwire.PeerID(peer.Name, adminwire.Unfit), Severity: adminwire.Critical, Patience: electionTime,
 		What: fmt.Sprintf("peer %s cannot do its work: %s. ", peer.Name, peer.Fault.Cause),
-		Do:   cmp.Or(cure[peer.Fault.Ability], adminapi.ReadLog(peer.Name)),
+		Do:   cmp.Or(cure[peer.Fault.Ability], adminwire.ReadLog(peer.Name)),
 	}
 	if peer.Fault.Forked {
 		p.Do = fmt.Sprintf("stop the clone. If this lasts for two minutes more, stop rookery on %s, move the folder raft out "+
@@ -43,11 +44,11 @@ func (f Facts) unfit(peer adminapi.PeerInfo) adminapi.Problem {
 		p.What += "Nothing is moved, because no other peer is healthier"
 	case fitness.Slow:
 		p.What = fmt.Sprintf("peer %s is slow: %s. It keeps its pods, and gets no new ones", peer.Name, peer.Fault.Cause)
-		p.ID, p.Severity = adminapi.PeerID(peer.Name, "slow-disk"), adminapi.Remark
+		p.ID, p.Severity = adminwire.PeerID(peer.Name, "slow-disk"), adminwire.Remark
 		p.Do = "nothing: other peers take over if this lasts for a minute"
 	case fitness.Recovering:
 		p.What = fmt.Sprintf("peer %s works again (before, %s), and gets no new pods yet", peer.Name, peer.Fault.Cause)
-		p.Severity, p.Do = adminapi.Warning, "nothing: it gets pods again after 30 s without a fault"
+		p.Severity, p.Do = adminwire.Warning, "nothing: it gets pods again after 30 s without a fault"
 	default:
 		p.What += "Since then it has stopped answering"
 	}

@@ -8,9 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/alias"
-	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -18,7 +17,7 @@ import (
 // liveDirectories are the claims that are mounted on a folder, sorted, without those whose problems are accepted.
 func (c comparison) liveDirectories() []*corev1.PersistentVolumeClaim {
 	all := slices.DeleteFunc(slices.Clone(c.Claims), func(claim *corev1.PersistentVolumeClaim) bool {
-		return claim.Labels[compose.ClaimLabel] != compose.DirectoryClaim || folder.StatusOf(claim).State != folder.Attached ||
+		return claim.Labels[alias.KindLabel] != alias.Directory || folder.StatusOf(claim).State != folder.Attached ||
 			claim.DeletionTimestamp != nil || accepted(claim) || c.accepting[claim.Namespace]
 	})
 	slices.SortFunc(all, func(a, b *corev1.PersistentVolumeClaim) int {
@@ -28,7 +27,7 @@ func (c comparison) liveDirectories() []*corev1.PersistentVolumeClaim {
 }
 
 // unsavedFolders is that no backup of Rookery's has some live folders. The user's own may skip them without an error.
-func (c comparison) unsavedFolders() []adminapi.Problem {
+func (c comparison) unsavedFolders() []adminwire.Problem {
 	const grace = 24 * time.Hour // until then somebody may only be trying things
 	claims := c.liveDirectories()
 	if len(claims) == 0 || c.BacksUpVolumes == nil || c.BacksUpVolumes() {
@@ -38,24 +37,24 @@ func (c comparison) unsavedFolders() []adminapi.Problem {
 	if len(claims) > 1 {
 		more = fmt.Sprintf(" and %d more", len(claims)-1)
 	}
-	p := adminapi.Problem{
-		ID: "backup/folders", Severity: adminapi.Remark,
+	p := adminwire.Problem{
+		ID: "backup/folders", Severity: adminwire.Remark,
 		What: fmt.Sprintf("a backup with --one-file-system, or of a disk snapshot, misses the live folder %s:%s%s without an error",
 			first.Peer, first.Path, more),
 		Do: "run `rookery backup schedule DESTINATION`; or name the project's folders in your own backup, and then " +
 			fmt.Sprintf("accept their problems: `rookery -n %s annotate pvc -l %s=%s %s=true`",
-				claims[0].Namespace, compose.ClaimLabel, compose.DirectoryClaim, acceptAnnotation),
+				claims[0].Namespace, alias.KindLabel, alias.Directory, acceptAnnotation),
 	}
 	for _, claim := range claims {
 		if c.Now.Sub(claim.CreationTimestamp.Time) > grace {
-			p.Severity = adminapi.Warning
+			p.Severity = adminwire.Warning
 		}
 	}
-	return []adminapi.Problem{p}
+	return []adminwire.Problem{p}
 }
 
 // remoteFolders has a remark for each project whose volumes could be on the peer of its folders, and are not.
-func (c comparison) remoteFolders() (all []adminapi.Problem) {
+func (c comparison) remoteFolders() (all []adminwire.Problem) {
 	told := map[string]bool{}
 	for _, claim := range c.liveDirectories() {
 		f := folder.StatusOf(claim)
@@ -71,8 +70,8 @@ func (c comparison) remoteFolders() (all []adminapi.Problem) {
 		if pv.Annotations[folder.MovedFromAnnotation] == f.Peer {
 			how = "it was moved away from %s on purpose; to bring it back"
 		}
-		all = append(all, c.about("claim", claim, adminapi.Problem{
-			ID: "remote", Severity: adminapi.Remark,
+		all = append(all, c.about("claim", claim, adminwire.Problem{
+			ID: "remote", Severity: adminwire.Remark,
 			What: fmt.Sprintf("is on %s, so %s:%s is a network mount: slower, read-only for SQLite in WAL mode, "+
 				"and without inotify and sockets", volume.Home(pv), f.Peer, f.Path) + c.returnObstacle(claim, f.Peer),
 			Do: fmt.Sprintf(how+": `rookery volumes move %s %[1]s`", f.Peer, alias.Name(claim)),

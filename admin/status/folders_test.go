@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -26,7 +26,7 @@ func TestAdviceOnLiveFolders(t *testing.T) {
 	} {
 		claim, pv, node := &corev1.PersistentVolumeClaim{}, &corev1.PersistentVolume{}, &corev1.Node{}
 		claim.Namespace, claim.Name, node.Name = "shop", "data", "h1"
-		claim.Labels = map[string]string{compose.ClaimLabel: compose.DirectoryClaim}
+		claim.Labels = map[string]string{alias.KindLabel: alias.Directory}
 		claim.Annotations, pv.Annotations = map[string]string{acceptAnnotation: c.accept}, map[string]string{volume.HomeAnnotation: c.home}
 		folder.Status{Peer: "h1", Path: "/shop/data", State: folder.Attached}.Set(claim)
 		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{

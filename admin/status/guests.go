@@ -6,12 +6,12 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
 // unpluggedGuests are the Deployments that run without a network, because the pod whose network they joined has ended.
-func (c comparison) unpluggedGuests() (all []adminapi.Problem) {
+func (c comparison) unpluggedGuests() (all []adminwire.Problem) {
 	for _, d := range c.Deployments {
 		guest := find(c.podsOf[owner{"Deployment", d.Namespace, d.Name}], func(pod *corev1.Pod) bool {
 			return podoptions.IsGuest(pod) && runsContainer(pod)
@@ -28,7 +28,7 @@ func (c comparison) unpluggedGuests() (all []adminapi.Problem) {
 			s := c.serviceOf(owners[0])
 			name, do = "service "+s.names[0], fmt.Sprintf("run %s; or stop this one too", s.command("start"))
 		}
-		all = append(all, c.about("Deployment", d, adminapi.Problem{
+		all = append(all, c.about("Deployment", d, adminwire.Problem{
 			ID: "network", Patience: settleTime, What: "has no network, because " + name + " is not running", Do: do,
 		}))
 	}

@@ -7,31 +7,31 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
-	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/health"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/control/rebalance"
 	"github.com/rundigitalplatform/rookery/node/placement"
 	"github.com/rundigitalplatform/rookery/node/placement/successor"
 )
 
 // heldUpdates are the workloads that keep their previous version, because the new one cannot start.
-func (c comparison) heldUpdates(sets []workload) (all []adminapi.Problem) {
+func (c comparison) heldUpdates(sets []workload) (all []adminwire.Problem) {
 	for _, w := range sets {
 		held := health.HoldOf(w.Object)
 		if held.Reason == "" {
 			continue
 		}
-		p := adminapi.Problem{
+		p := adminwire.Problem{
 			ID: "held", What: reasoned("keeps its previous version, and its update is held", held.Why),
 			Do: holdAdvice(held.Reason) + "; the update then goes on by itself", Patience: settleTime,
 		}
 		if held.Reason == health.PullingImage {
-			p.Early, p.Patience = adminapi.Remark, longTime
+			p.Early, p.Patience = adminwire.Remark, longTime
 		}
-		if w.GetLabels()[delivery.SourceLabel] == "" { // which would apply it again
+		if w.GetLabels()[workloads.SourceLabel] == "" { // which would apply it again
 			p.Do += c.undoAdvice(w, c.toRunning(w, held)...)
-			p.Cure = adminapi.Cure{Action: adminapi.CureUndo, Label: "Undo the update"}
+			p.Cure = adminwire.Cure{Action: adminwire.CureUndo, Label: "Undo the update"}
 		}
 		all = append(all, c.about(w.Kind, w.Object, p))
 	}
@@ -64,7 +64,7 @@ func holdAdvice(reason health.Reason) string {
 
 // surgeAdvice adds the cure to the problem of a rolling update whose new pod could start in the place of an old one, but
 // not beside it. Such an update never ends by itself.
-func (c comparison) surgeAdvice(w workload, p adminapi.Problem) adminapi.Problem {
+func (c comparison) surgeAdvice(w workload, p adminwire.Problem) adminwire.Problem {
 	field := map[string]string{"Deployment": "strategy", "DaemonSet": "updateStrategy"}[w.Kind]
 	pods := c.podsOf[w.owner()]
 	waiting := find(pods, func(pod *corev1.Pod) bool { return health.Obstacle(pod).Reason == health.Unschedulable })

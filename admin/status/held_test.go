@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 )
 
@@ -52,7 +52,7 @@ func TestWhatWaitsForASuccessorSaysWhy(t *testing.T) {
 	} {
 		o := site()
 		c.change(o)
-		got := slices.DeleteFunc(o.Problems(), func(p adminapi.Problem) bool { return strings.HasSuffix(p.ID, "/survival") })
+		got := slices.DeleteFunc(o.Problems(), func(p adminwire.Problem) bool { return strings.HasSuffix(p.ID, "/survival") })
 		if len(got) != 1 || got[0].ID != "deployment/shop/web"+c.id || !strings.Contains(got[0].What, c.what) ||
 			!strings.Contains(got[0].Do, c.do) {
 			t.Errorf("%s: got %+v", name, got)

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -53,11 +54,11 @@ func (l LastWorking) WithCopies(byPrimary map[string]CopyTimes) LastWorking {
 // Incidents returns the problems with a Story for each peer that is down or unfit, and with a Cause for what follows
 // from that. The objects have to be complete and current, which takes a quorum. Of a peer that before lacks, it is not
 // said what has moved.
-func Incidents(found []adminapi.Problem, peers []adminapi.PeerInfo, o Objects, before LastWorking) []adminapi.Problem {
+func Incidents(found []adminwire.Problem, peers []adminapi.PeerInfo, o Objects, before LastWorking) []adminwire.Problem {
 	found = slices.Clone(found)
 	for _, peer := range peers {
 		id, opening := openingOf(peer)
-		at := slices.IndexFunc(found, func(p adminapi.Problem) bool { return p.ID == id })
+		at := slices.IndexFunc(found, func(p adminwire.Problem) bool { return p.ID == id })
 		if id == "" || at < 0 {
 			continue
 		}
@@ -96,41 +97,41 @@ func openingOf(peer adminapi.PeerInfo) (id, text string) {
 	switch down := peer.State == adminapi.Dead || peer.State == adminapi.Left; {
 	case peer.Restarting:
 	case down && peer.Fault.Ability != "":
-		return adminapi.PeerID(peer.Name, adminapi.Unfit), fmt.Sprintf("%s is down; before that, %s.", peer.Name, cause)
+		return adminwire.PeerID(peer.Name, adminwire.Unfit), fmt.Sprintf("%s is down; before that, %s.", peer.Name, cause)
 	case down:
-		return adminapi.PeerID(peer.Name, adminapi.Away), peer.Name + " is down."
+		return adminwire.PeerID(peer.Name, adminwire.Away), peer.Name + " is down."
 	case peer.Fitness == fitness.Unfit:
-		return adminapi.PeerID(peer.Name, adminapi.Unfit), fmt.Sprintf("%s cannot do its work: %s.", peer.Name, cause)
+		return adminwire.PeerID(peer.Name, adminwire.Unfit), fmt.Sprintf("%s cannot do its work: %s.", peer.Name, cause)
 	}
 	return "", ""
 }
 
 // Ending is the remark that closes the story of a problem which has ended. It is zero for other problems, and while
 // the peer is neither well nor removed.
-func Ending(p adminapi.Problem, peers []adminapi.PeerInfo) adminapi.Problem {
-	remark := func(id, what string) adminapi.Problem {
-		return adminapi.Problem{
-			ID: id, Severity: adminapi.Remark, Ends: p.ID, What: what + " after " + roughly(p.Ended.Sub(p.Since)) + ".",
+func Ending(p adminwire.Problem, peers []adminapi.PeerInfo) adminwire.Problem {
+	remark := func(id, what string) adminwire.Problem {
+		return adminwire.Problem{
+			ID: id, Severity: adminwire.Remark, Ends: p.ID, What: what + " after " + roughly(p.Ended.Sub(p.Since)) + ".",
 			Do: "nothing: that was at " + p.Ended.UTC().Format("15:04 UTC") + "; `rookery problems` lists what happened",
 		}
 	}
-	if p.ID == adminapi.QuorumID {
+	if p.ID == adminwire.QuorumID {
 		return remark("cluster/back", "The quorum is back")
 	}
 	name, _, _ := strings.Cut(strings.TrimPrefix(p.ID, "peer/"), "/")
-	if p.ID == adminapi.PeerID(name, adminapi.Away) && len(peers) > 0 &&
+	if p.ID == adminwire.PeerID(name, adminwire.Away) && len(peers) > 0 &&
 		!slices.ContainsFunc(peers, func(peer adminapi.PeerInfo) bool { return peer.Name == name }) {
-		return remark(adminapi.PeerID(name, "removed"), name+" has been removed from the cluster")
+		return remark(adminwire.PeerID(name, "removed"), name+" has been removed from the cluster")
 	}
 	for _, peer := range peers {
 		switch {
-		case p.ID == adminapi.PeerID(peer.Name, adminapi.Away) && peer.State == adminapi.Alive:
-			return remark(adminapi.PeerID(peer.Name, "back"), peer.Name+" is back")
-		case p.ID == adminapi.PeerID(peer.Name, adminapi.Unfit) && works(peer):
-			return remark(adminapi.PeerID(peer.Name, "fit"), peer.Name+" works again")
+		case p.ID == adminwire.PeerID(peer.Name, adminwire.Away) && peer.State == adminapi.Alive:
+			return remark(adminwire.PeerID(peer.Name, "back"), peer.Name+" is back")
+		case p.ID == adminwire.PeerID(peer.Name, adminwire.Unfit) && works(peer):
+			return remark(adminwire.PeerID(peer.Name, "fit"), peer.Name+" works again")
 		}
 	}
-	return adminapi.Problem{}
+	return adminwire.Problem{}
 }
 
 func roughly(d time.Duration) string {
@@ -254,7 +255,7 @@ func (in incident) outlook() string {
 // consequences are the IDs of the problems that follow from the failure, if they are found.
 func (in incident) consequences(apps []application) map[string]bool {
 	name := in.peer.Name
-	ids := map[string]bool{adminapi.PeerID(name, adminapi.Away): true, "volumes/" + name + "/silent": true}
+	ids := map[string]bool{adminwire.PeerID(name, adminwire.Away): true, "volumes/" + name + "/silent": true}
 	for _, a := range apps {
 		ids[strings.ToLower(a.kind)+"/"+a.namespace+"/"+a.name] = a.displaced
 	}
@@ -268,8 +269,8 @@ func (in incident) consequences(apps []application) map[string]bool {
 
 // Standstill gives the problem of the lost quorum its Story, from the objects as they last were. needsLease tells of a
 // pod that it is stopped without a quorum.
-func Standstill(found []adminapi.Problem, s adminapi.Status, o Objects, needsLease func(*corev1.Pod) bool) {
-	at := slices.IndexFunc(found, func(p adminapi.Problem) bool { return p.ID == adminapi.QuorumID })
+func Standstill(found []adminwire.Problem, s adminapi.Status, o Objects, needsLease func(*corev1.Pod) bool) {
+	at := slices.IndexFunc(found, func(p adminwire.Problem) bool { return p.ID == adminwire.QuorumID })
 	if at < 0 || len(s.Missing) == 0 || LeftBehind(s) != "" {
 		return
 	}
@@ -285,10 +286,10 @@ func Standstill(found []adminapi.Problem, s adminapi.Status, o Objects, needsLea
 }
 
 // WithoutQuorum puts the problems whose cure is a failover under the lost quorum, which has to be cured first.
-func WithoutQuorum(found []adminapi.Problem) {
+func WithoutQuorum(found []adminwire.Problem) {
 	for i, p := range found {
 		if p.Failover {
-			found[i].Cause, found[i].Cure, found[i].See = adminapi.QuorumID, adminapi.Cure{}, ""
+			found[i].Cause, found[i].Cure, found[i].See = adminwire.QuorumID, adminwire.Cure{}, ""
 			found[i].Do = "restore the quorum first: no volume fails over without one"
 		}
 	}
@@ -296,10 +297,10 @@ func WithoutQuorum(found []adminapi.Problem) {
 
 // WithoutRoom rewords the problems whose cure is a failover, while a leader records none for lack of room. An empty
 // name changes nothing.
-func WithoutRoom(found []adminapi.Problem, leader string) {
+func WithoutRoom(found []adminwire.Problem, leader string) {
 	for i, p := range found {
 		if p.Failover && leader != "" {
-			found[i].Cure, found[i].See = adminapi.Cure{}, ""
+			found[i].Cure, found[i].See = adminwire.Cure{}, ""
 			found[i].What += ". No volume fails over while the disk of the leader " + leader + " is full"
 			found[i].Do = "free space on " + leader + ", or bring the other peers back"
 		}

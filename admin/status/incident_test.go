@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -100,8 +101,8 @@ func TestIncidents(t *testing.T) {
 		last := LastWorking{}.With(peersOf(alive), Snapshot{Pods: was.Pods, Volumes: was.Volumes}).
 			With(peers, Snapshot{Pods: now.Pods, Volumes: now.Volumes}).
 			WithCopies(map[string]CopyTimes{"h1": {"idle": {"h2": noon.Add(-20 * time.Second)}}})
-		found := append(Facts{Status: adminapi.Status{Peers: peers}}.peers(), adminapi.Problem{ID: blog}, adminapi.Problem{ID: data})
-		var cause adminapi.Problem
+		found := append(Facts{Status: adminapi.Status{Peers: peers}}.peers(), adminwire.Problem{ID: blog}, adminwire.Problem{ID: data})
+		var cause adminwire.Problem
 		var follows []string
 		for _, p := range Incidents(found, peers, now, last) {
 			if p.Story != "" {
@@ -130,10 +131,10 @@ func TestStandstill(t *testing.T) {
 func TestEnding(t *testing.T) {
 	for id, want := range map[string]string{
 		"peer/h1/away": "h1 is back after 4 min.", "peer/h1/unfit": "h1 works again after 4 min.",
-		adminapi.QuorumID: "The quorum is back after 4 min.", "peer/h2/unfit": "", "peer/h2/away": "", "peer/h1/dns": "",
+		adminwire.QuorumID: "The quorum is back after 4 min.", "peer/h2/unfit": "", "peer/h2/away": "", "peer/h1/dns": "",
 		"peer/h9/away": "h9 has been removed from the cluster after 4 min.",
 	} {
-		p := adminapi.Problem{ID: id, Since: noon, Ended: noon.Add(250 * time.Second)}
+		p := adminwire.Problem{ID: id, Since: noon, Ended: noon.Add(250 * time.Second)}
 		if got := Ending(p, peersOf("h1:leader h2:voter:away")).What; got != want {
 			t.Errorf("%s: %q, want %q", id, got, want)
 		}
@@ -146,15 +147,15 @@ func TestAnUndoIsNoOutage(t *testing.T) {
 		unready(o, time.Hour)
 		o.Checkpoints = append(o.Checkpoints, parse[checkpoint.Checkpoint](
 			`{metadata: {namespace: shop}, spec: {workloads: [{kind: Deployment, name: web}]}, status: {phase: %s}}`, phase))
-		if p := o.Problems()[0]; p.ID != "deployment/shop/web" || (p.Severity == adminapi.Critical) != want {
+		if p := o.Problems()[0]; p.ID != "deployment/shop/web" || (p.Severity == adminwire.Critical) != want {
 			t.Errorf("%s: %+v", phase, p)
 		}
 	}
 }
 
 func TestNoFailoverIsAdvisedWithoutAQuorum(t *testing.T) {
-	found := []adminapi.Problem{{Do: "promote", Failover: true}, {Do: "delete the pod", Failover: true}, {Do: "free space to fail over"}}
-	if WithoutQuorum(found); found[0].Cause != adminapi.QuorumID || found[1].Do != found[0].Do || found[2].Cause != "" {
+	found := []adminwire.Problem{{Do: "promote", Failover: true}, {Do: "delete the pod", Failover: true}, {Do: "free space to fail over"}}
+	if WithoutQuorum(found); found[0].Cause != adminwire.QuorumID || found[1].Do != found[0].Do || found[2].Cause != "" {
 		t.Errorf("%+v", found)
 	}
 }

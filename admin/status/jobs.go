@@ -12,11 +12,11 @@ import (
 	"k8s.io/kubernetes/pkg/util/parsers"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // jobs are the problems of Jobs of no CronJob.
-func (c comparison) jobs() (all []adminapi.Problem) {
+func (c comparison) jobs() (all []adminwire.Problem) {
 	for _, job := range c.Jobs {
 		if ref := metav1.GetControllerOfNoCopy(job); ref != nil && ref.Kind == "CronJob" || job.DeletionTimestamp != nil {
 			continue
@@ -39,11 +39,11 @@ func ended(job *batchv1.Job) *batchv1.JobCondition {
 }
 
 // job says that a Job has failed, or does not get on. That its pods fail and are tried again is as declared.
-func (c comparison) job(job *batchv1.Job) (adminapi.Problem, bool) {
+func (c comparison) job(job *batchv1.Job) (adminwire.Problem, bool) {
 	if end := ended(job); end != nil {
-		p := adminapi.Problem{
+		p := adminwire.Problem{
 			What: reasoned("has failed", end.Message, c.lastFailure(job)),
-			Do:   failedJobAdvice(job), See: adminapi.SeeLogs,
+			Do:   failedJobAdvice(job), See: adminwire.SeeLogs,
 			Cure: failedJobCure(job),
 		}
 		if s := c.composed[owner{"Job", job.Namespace, job.Name}]; s.exists() {
@@ -53,11 +53,11 @@ func (c comparison) job(job *batchv1.Job) (adminapi.Problem, bool) {
 		return p, end.Type == batchv1.JobFailed
 	}
 	if ptr.Deref(job.Spec.Suspend, false) {
-		return adminapi.Problem{}, false
+		return adminwire.Problem{}, false
 	}
 	pods := c.podsOf[owner{"Job", job.Namespace, job.Name}]
 	if len(pods) == 0 {
-		p := adminapi.Problem{What: "has no pod", Early: adminapi.Hidden, Patience: longTime} // more than the pause between two tries
+		p := adminwire.Problem{What: "has no pod", Early: adminwire.Hidden, Patience: longTime} // more than the pause between two tries
 		if why := c.warning(job); why != "" {
 			p.What, p.Patience = reasoned(p.What, why), settleTime
 		}
@@ -84,13 +84,13 @@ func (c comparison) lastFailure(job *batchv1.Job) (why string) {
 	return why
 }
 
-func (c comparison) cronJobs() (all []adminapi.Problem) {
+func (c comparison) cronJobs() (all []adminwire.Problem) {
 	for _, cron := range c.CronJobs {
 		if ptr.Deref(cron.Spec.Suspend, false) || cron.DeletionTimestamp != nil {
 			continue
 		}
 		p, is := c.lastRun(cron)
-		if !is || p.Early == adminapi.Hidden {
+		if !is || p.Early == adminwire.Hidden {
 			if other, fruitless := unsuccessful(cron); fruitless {
 				p, is = other, true
 			}
@@ -99,7 +99,7 @@ func (c comparison) cronJobs() (all []adminapi.Problem) {
 			all = append(all, c.about("CronJob", cron, p))
 		}
 		if due := next(cron, ptr.Deref(cron.Status.LastScheduleTime, cron.CreationTimestamp).Time); !due.IsZero() && due.Before(c.Now) {
-			p := adminapi.Problem{ID: "schedule", Early: adminapi.Hidden, Patience: settleTime}
+			p := adminwire.Problem{ID: "schedule", Early: adminwire.Hidden, Patience: settleTime}
 			why := c.warning(cron)
 			if len(cron.Status.Active) > 0 && cron.Spec.ConcurrencyPolicy == batchv1.ForbidConcurrent {
 				why, p.Patience = "the previous run is still active", time.Hour
@@ -112,14 +112,14 @@ func (c comparison) cronJobs() (all []adminapi.Problem) {
 }
 
 // lastRun is the problem of a run of a CronJob since its last success. A failure counts until a later run succeeds.
-func (c comparison) lastRun(cron *batchv1.CronJob) (adminapi.Problem, bool) {
+func (c comparison) lastRun(cron *batchv1.CronJob) (adminwire.Problem, bool) {
 	runs := slices.DeleteFunc(slices.Clone(c.Jobs), func(job *batchv1.Job) bool {
 		return !metav1.IsControlledBy(job, cron) || job.DeletionTimestamp != nil
 	})
 	slices.SortFunc(runs, func(a, b *batchv1.Job) int {
 		return cmp.Or(b.CreationTimestamp.Compare(a.CreationTimestamp.Time), cmp.Compare(b.Name, a.Name))
 	})
-	var passing *adminapi.Problem
+	var passing *adminwire.Problem
 	for _, job := range runs {
 		if success := cron.Status.LastSuccessfulTime; ended(job) != nil && success != nil && success.After(job.CreationTimestamp.Time) {
 			break // that Job may be deleted already
@@ -136,19 +136,19 @@ func (c comparison) lastRun(cron *batchv1.CronJob) (adminapi.Problem, bool) {
 			break
 		}
 	}
-	return ptr.Deref(passing, adminapi.Problem{}), passing != nil
+	return ptr.Deref(passing, adminwire.Problem{}), passing != nil
 }
 
 // unsuccessful says by its status alone that the runs of a CronJob do not succeed: failed Jobs may be deleted at once, and
 // those that hang be replaced.
-func unsuccessful(cron *batchv1.CronJob) (p adminapi.Problem, is bool) {
+func unsuccessful(cron *batchv1.CronJob) (p adminwire.Problem, is bool) {
 	last, success := cron.Status.LastScheduleTime, ptr.Deref(cron.Status.LastSuccessfulTime, cron.CreationTimestamp)
 	if last == nil || !success.Before(last) {
 		return p, false
 	}
-	p = adminapi.Problem{
-		What: "has had no successful run since " + success.Local().Format(time.DateTime), Early: adminapi.Hidden,
-		See: adminapi.SeeLogs, Do: fmt.Sprintf("read its log with `rookery crashes -n %s %s`, and its events with %s",
+	p = adminwire.Problem{
+		What: "has had no successful run since " + success.Local().Format(time.DateTime), Early: adminwire.Hidden,
+		See: adminwire.SeeLogs, Do: fmt.Sprintf("read its log with `rookery crashes -n %s %s`, and its events with %s",
 			cron.Namespace, cron.Name, command("describe cronjob", cron)),
 	}
 	if len(cron.Status.Active) == 0 {

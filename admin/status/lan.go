@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/api/sitewire"
 	"github.com/rundigitalplatform/rookery/control/controller"
@@ -93,7 +94,7 @@ func (v lanView) networks(like netip.Addr) string {
 }
 
 // addresses are the problems of the site's addresses and of those of Services, as clients on the LAN meet them.
-func (c comparison) addresses() (all []adminapi.Problem) {
+func (c comparison) addresses() (all []adminwire.Problem) {
 	v := c.lanView()
 	for _, s := range c.Services {
 		all = append(all, c.serviceAddresses(v, s)...)
@@ -111,14 +112,14 @@ func (c comparison) addresses() (all []adminapi.Problem) {
 func unansweredID(addr string) string { return "site-address/" + addr + "/" + unansweredPart }
 
 // serviceAddresses has one problem of each kind, for the first of a Service's addresses that has it.
-func (c comparison) serviceAddresses(v lanView, s *corev1.Service) (all []adminapi.Problem) {
+func (c comparison) serviceAddresses(v lanView, s *corev1.Service) (all []adminwire.Problem) {
 	if s.Spec.Type != corev1.ServiceTypeLoadBalancer || s.DeletionTimestamp != nil || published.Is(s) {
 		return nil
 	}
 	seen := map[string]bool{}
 	for _, at := range s.Status.LoadBalancer.Ingress {
 		addr, _ := netip.ParseAddr(at.IP) // nobody holds the zero address
-		for _, p := range []adminapi.Problem{v.stranded(addr), c.unanswered(v, addr), c.soleHolder(v, addr)} {
+		for _, p := range []adminwire.Problem{v.stranded(addr), c.unanswered(v, addr), c.soleHolder(v, addr)} {
 			if p.What != "" && !seen[p.ID] {
 				seen[p.ID], all = true, append(all, c.about("Service", s, p))
 			}
@@ -128,12 +129,12 @@ func (c comparison) serviceAddresses(v lanView, s *corev1.Service) (all []admina
 }
 
 // stranded is the problem of an address that is held where no client asks for it; zero: it is not.
-func (v lanView) stranded(addr netip.Addr) adminapi.Problem {
+func (v lanView) stranded(addr netip.Addr) adminwire.Problem {
 	if !v.complete || len(v.holders(addr)) == 0 || len(v.on(addr)) > 0 {
-		return adminapi.Problem{}
+		return adminwire.Problem{}
 	}
-	return adminapi.Problem{
-		ID: "address", Severity: adminapi.Critical, Early: adminapi.Remark,
+	return adminwire.Problem{
+		ID: "address", Severity: adminwire.Critical, Early: adminwire.Remark,
 		What: fmt.Sprintf("has the address %s, which is on no LAN of the peers that run: %s", addr, v.networks(addr)),
 		Do: "if the LAN has another subnet now, run `rookery settings set load-balancer-addresses=FIRST-LAST`, and " +
 			"correct any address that the Service asks for; else check the peers' cables. If a router leads that address " +
@@ -142,20 +143,20 @@ func (v lanView) stranded(addr netip.Addr) adminapi.Problem {
 }
 
 // unanswered is the problem of an address for which no peer gets an answer; zero: one does, or none has tried.
-func (c comparison) unanswered(v lanView, addr netip.Addr) adminapi.Problem {
+func (c comparison) unanswered(v lanView, addr netip.Addr) adminwire.Problem {
 	failed, holder := v.probed(addr, false)
 	report, heard := c.LAN.Reports[holder]
 	if answered, _ := v.probed(addr, true); len(failed) == 0 || len(answered) > 0 || !heard || !c.Alive(holder) {
-		return adminapi.Problem{}
+		return adminwire.Problem{}
 	}
-	p := adminapi.Problem{
-		ID: unansweredPart, Severity: adminapi.Critical, Early: adminapi.Hidden,
+	p := adminwire.Problem{
+		ID: unansweredPart, Severity: adminwire.Critical, Early: adminwire.Hidden,
 		What: fmt.Sprintf("does not answer at %s, as probed from %s: ", addr, joined(failed, "and")),
 	}
 	if report == nil || !slices.Contains(report.Held, addr) {
 		p.What += "it falls to " + holder + ", which does not report that it holds it"
 		p.Do = "give all peers the same version and the same load-balancer-addresses, which `rookery settings` shows; or " +
-			adminapi.ReadLog(holder)
+			adminwire.ReadLog(holder)
 		return p
 	}
 	p.What += holder + " holds it, but " + discovery(addr) + " for it does not pass"
@@ -179,21 +180,21 @@ func passAdvice(peer string) string {
 }
 
 // soleHolder is the remark on an address that no other peer could take over; zero: one could, or that is not known.
-func (c comparison) soleHolder(v lanView, addr netip.Addr) adminapi.Problem {
+func (c comparison) soleHolder(v lanView, addr netip.Addr) adminwire.Problem {
 	failed, _ := v.probed(addr, false)
 	able := slices.DeleteFunc(v.on(addr), func(peer string) bool { return slices.Contains(failed, peer) })
 	if !v.complete || len(v.reports) < 2 || len(able) != 1 || !slices.Contains(v.holders(addr), able[0]) {
-		return adminapi.Problem{}
+		return adminwire.Problem{}
 	}
-	return adminapi.Problem{
-		ID: "survival", Severity: adminapi.Remark, LostWith: able[0],
+	return adminwire.Problem{
+		ID: "survival", Severity: adminwire.Remark, LostWith: able[0],
 		What: fmt.Sprintf("would not survive the loss of %s: no other peer reaches the LAN of its address %s", able[0], addr),
 		Do:   "unless that is intended, connect another peer to that LAN",
 	}
 }
 
 // isolated are the peers that get no answer for an address for which another peer does.
-func (v lanView) isolated() (all []adminapi.Problem) {
+func (v lanView) isolated() (all []adminwire.Problem) {
 	for _, peer := range slices.Sorted(maps.Keys(v.reports)) {
 		for _, probe := range v.reports[peer].Probes {
 			others, _ := v.probed(probe.Address, true)
@@ -208,10 +209,10 @@ func (v lanView) isolated() (all []adminapi.Problem) {
 				endangered = held[0].String() + ", which it holds"
 				advice += ". Meanwhile, `rookery cordon " + peer + "` moves the site's address away"
 			}
-			p := adminapi.OnPeer(peer, isolatedPart, adminapi.Warning, fmt.Sprintf(
+			p := adminwire.OnPeer(peer, isolatedPart, adminwire.Warning, fmt.Sprintf(
 				"its %s for %s gets no answer, while that of %s does: clients may not reach %s",
 				discovery(probe.Address), target, others[0], endangered), advice)
-			p.Early = adminapi.Hidden
+			p.Early = adminwire.Hidden
 			all = append(all, p)
 			break
 		}
@@ -220,15 +221,15 @@ func (v lanView) isolated() (all []adminapi.Problem) {
 }
 
 // staleRanges remarks on addresses for Services that are on no LAN, before a Service gets one.
-func (v lanView) staleRanges(ranges []controller.AddressRange) []adminapi.Problem {
+func (v lanView) staleRanges(ranges []controller.AddressRange) []adminwire.Problem {
 	for _, r := range ranges {
 		inRange := func(n netip.Prefix) bool { return n.Contains(r.First) || r.Contains(n.Addr()) }
 		used := v.peers(func(report *sitewire.Report) bool {
 			return slices.ContainsFunc(report.LANs, inRange) || slices.ContainsFunc(report.Held, r.Contains)
 		})
 		if v.complete && len(used) == 0 {
-			return []adminapi.Problem{{
-				ID: "settings/load-balancer-addresses", Severity: adminapi.Remark,
+			return []adminwire.Problem{{
+				ID: "settings/load-balancer-addresses", Severity: adminwire.Remark,
 				What: fmt.Sprintf("the load-balancer-addresses from %s to %s are on no LAN of the peers that run: %s",
 					r.First, r.Last, v.networks(r.First)),
 				Do: "unless a router leads them to this LAN, run `rookery settings set load-balancer-addresses=FIRST-LAST`",
@@ -241,12 +242,12 @@ func (v lanView) staleRanges(ranges []controller.AddressRange) []adminapi.Proble
 // SoundStandbys returns the site's addresses without the standbys whose probes, by the problems of s, get no answer.
 func SoundStandbys(s adminapi.Status) []adminapi.SiteAddress {
 	has := func(id string) bool {
-		return slices.ContainsFunc(s.Problems, func(p adminapi.Problem) bool { return p.ID == id })
+		return slices.ContainsFunc(s.Problems, func(p adminwire.Problem) bool { return p.ID == id })
 	}
 	all := slices.Clone(s.Addresses)
 	for i, a := range all {
 		all[i].Standby = slices.DeleteFunc(slices.Clone(a.Standby), func(peer string) bool {
-			return has(unansweredID(a.Address)) || has(adminapi.PeerID(peer, isolatedPart))
+			return has(unansweredID(a.Address)) || has(adminwire.PeerID(peer, isolatedPart))
 		})
 	}
 	return all

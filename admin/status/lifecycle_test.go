@@ -9,7 +9,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/placement"
 )
@@ -68,7 +68,7 @@ func TestAPeerThatIsTooOldForOptions(t *testing.T) {
 	}
 	o.Pods[0].Annotations = map[string]string{podoptions.Annotation: "{}"}
 	problems := o.Problems()
-	if !slices.ContainsFunc(problems, func(p adminapi.Problem) bool { return p.ID == "peer/b/options" }) {
+	if !slices.ContainsFunc(problems, func(p adminwire.Problem) bool { return p.ID == "peer/b/options" }) {
 		t.Errorf("with one: %+v", problems)
 	}
 }

@@ -6,32 +6,33 @@ import (
 	"slices"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // address says that the others look for this peer where it is not: at an address that was given, and
 // that this machine does not have. While they find it nevertheless (a router passes that on), nothing
 // is wrong; nor while this peer is alone.
-func (f Facts) address() []adminapi.Problem {
+func (f Facts) address() []adminwire.Problem {
 	a, self := f.Address, f.Status.Peer
 	if !a.Given.IsValid() || a.Given.IsLoopback() || len(f.Status.Peers) < 2 || a.Dialled {
 		return nil
 	}
 	if a.Unread != nil {
-		return []adminapi.Problem{f.own("address", adminapi.Warning, fmt.Sprintf("the addresses of %s are not known: %v",
+		return []adminwire.Problem{f.own("address", adminwire.Warning, fmt.Sprintf("the addresses of %s are not known: %v",
 			self, a.Unread), "check `ip address` on "+self)}
 	}
 	if slices.Contains(a.Have, a.Given.Unmap()) {
 		return nil
 	}
-	return []adminapi.Problem{f.own("address", adminapi.Critical,
+	return []adminwire.Problem{f.own("address", adminwire.Critical,
 		fmt.Sprintf("the advertise-address of %s is %s, which its machine does not have (it has %v)", self, a.Given, a.Have),
 		"give the machine that address again; or change or remove advertise-address in its configuration, and restart rookery")}
 }
 
-func (f Facts) network() (all []adminapi.Problem) {
+func (f Facts) network() (all []adminwire.Problem) {
 	self := f.Status.Peer
 	if f.Unrouted != "" {
-		all = append(all, f.own("routes", adminapi.Critical, fmt.Sprintf("pods of %s may not reach pods on other peers: %s",
+		all = append(all, f.own("routes", adminwire.Critical, fmt.Sprintf("pods of %s may not reach pods on other peers: %s",
 			self, f.Unrouted),
 			"run `rookery check` on "+self+"; or switch to a network that works on every machine: `rookery net use wireguard`"))
 	}
@@ -44,9 +45,9 @@ func (f Facts) network() (all []adminapi.Problem) {
 }
 
 // between is what is wrong between this peer and one that lives. Both ends say it in the same words, under one ID.
-func (f Facts) between(peer adminapi.PeerInfo, other Other) []adminapi.Problem {
+func (f Facts) between(peer adminapi.PeerInfo, other Other) []adminwire.Problem {
 	a, b := min(f.Status.Peer, peer.Name), max(f.Status.Peer, peer.Name)
-	p := adminapi.Problem{ID: "link/" + a + "/" + b, Severity: adminapi.Critical, Patience: settleTime}
+	p := adminwire.Problem{ID: "link/" + a + "/" + b, Severity: adminwire.Critical, Patience: settleTime}
 	switch {
 	case other.Relay != "":
 		p.What = fmt.Sprintf("peers %s and %s cannot dial each other reliably: their link is cut or loses packets, and %s relays their requests",
@@ -76,5 +77,5 @@ func (f Facts) between(peer adminapi.PeerInfo, other Other) []adminapi.Problem {
 			a, b, who, whom, f.Status.Network)
 		p.Do = fmt.Sprintf("run `rookery net use wireguard`, which needs only one direction; or open the firewall of %s", whom)
 	}
-	return []adminapi.Problem{p}
+	return []adminwire.Problem{p}
 }

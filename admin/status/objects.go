@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/confinement"
 	"github.com/rundigitalplatform/rookery/api/delivery"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
@@ -91,7 +91,7 @@ type Fault struct {
 }
 
 // Problems are the differences between what is declared and what is, and what would not survive the loss of a machine.
-func (o Objects) Problems() []adminapi.Problem {
+func (o Objects) Problems() []adminwire.Problem {
 	all := o.Pods // a pod that is tried beside the one that it is to replace is no replica yet
 	o.Pods = slices.DeleteFunc(slices.Clone(all), func(pod *corev1.Pod) bool { return rebalance.Surplus(pod, all) })
 	c := comparison{Objects: o, podsOf: podsByOwner(o.Pods), failedOf: failedByOwner(o.Pods, o.Now), accepting: map[string]bool{}, asked: new(int)}
@@ -145,7 +145,7 @@ func accepted(obj metav1.Object) bool {
 
 // about completes a problem of an object. p.What goes on from the object's name, p.ID from the object's ID; without a
 // cure, describing the object is one.
-func (c comparison) about(kind string, obj metav1.Object, p adminapi.Problem) adminapi.Problem {
+func (c comparison) about(kind string, obj metav1.Object, p adminwire.Problem) adminwire.Problem {
 	name, lower := obj.GetName(), strings.ToLower(kind)
 	if obj.GetNamespace() != "" {
 		name = obj.GetNamespace() + "/" + name
@@ -156,12 +156,12 @@ func (c comparison) about(kind string, obj metav1.Object, p adminapi.Problem) ad
 	}
 	p.Object = objectOf(kind, obj)
 	if s := c.composed[owner{kind, obj.GetNamespace(), obj.GetName()}]; p.Do == "" && s.exists() {
-		p.See, p.Do = adminapi.SeeEvents, s.advice()
+		p.See, p.Do = adminwire.SeeEvents, s.advice()
 	} else if p.Do == "" {
-		p.See, p.Do = adminapi.SeeEvents, "check its settings and events: "+command("describe "+lower, obj)
+		p.See, p.Do = adminwire.SeeEvents, "check its settings and events: "+command("describe "+lower, obj)
 	}
 	if accepted(obj) || c.accepting[obj.GetNamespace()] {
-		p.Severity = adminapi.Remark
+		p.Severity = adminwire.Remark
 	}
 	return p
 }
@@ -172,7 +172,7 @@ func reasoned(parts ...string) string {
 }
 
 // undeleted are objects that were deleted and do not go. A pod on a dead peer is that peer's problem.
-func (c comparison) undeleted() (all []adminapi.Problem) {
+func (c comparison) undeleted() (all []adminwire.Problem) {
 	check := func(kind string, obj metav1.Object, why string) {
 		if at := obj.GetDeletionTimestamp(); at != nil && at.Time.Before(c.Now) { // that of a pod is the end of its grace period
 			var do string
@@ -181,8 +181,8 @@ func (c comparison) undeleted() (all []adminapi.Problem) {
 				do = "start the controller that owns them; if it is gone for good, skip its cleanup: " +
 					command("patch "+strings.ToLower(kind), obj, `-p '{"metadata":{"finalizers":null}}'`)
 			}
-			all = append(all, c.about(kind, obj, adminapi.Problem{
-				ID: "deleted", Early: adminapi.Hidden, Patience: busyTime, What: reasoned("is stuck in Terminating", why), Do: do,
+			all = append(all, c.about(kind, obj, adminwire.Problem{
+				ID: "deleted", Early: adminwire.Hidden, Patience: busyTime, What: reasoned("is stuck in Terminating", why), Do: do,
 			}))
 		}
 	}

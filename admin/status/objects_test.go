@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/control/rebalance"
@@ -316,7 +316,7 @@ func TestObjects(t *testing.T) {
 			}
 			p := got[0]
 			if p.Severity == "" {
-				p.Severity = adminapi.Warning
+				p.Severity = adminwire.Warning
 			}
 			if p.ID+" "+p.Severity+" "+p.Early != head || !strings.Contains(p.What, text) || p.Do == "" {
 				t.Errorf("got %+v, want %q", p, c.want)

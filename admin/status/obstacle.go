@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/deviceclaims"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
@@ -63,19 +63,19 @@ func unreadiness(pod *corev1.Pod) obstacle {
 }
 
 // problem is the obstacle of a pod with its advice. Its text begins with subject.
-func (o obstacle) problem(subject string, pod metav1.Object) adminapi.Problem {
+func (o obstacle) problem(subject string, pod metav1.Object) adminwire.Problem {
 	describe := command("describe pod", pod)
 	crashes := fmt.Sprintf("`rookery crashes -n %s %s`", pod.GetNamespace(), pod.GetName())
-	p := adminapi.Problem{What: subject + o.why, Do: eventsAdvice(pod), See: adminapi.SeeEvents}
+	p := adminwire.Problem{What: subject + o.why, Do: eventsAdvice(pod), See: adminwire.SeeEvents}
 	switch {
 	case o.reason.LacksImage():
-		p.See, p.Do = adminapi.SeeImage, "check the image's name, tag and pull secret: "+describe+
+		p.See, p.Do = adminwire.SeeImage, "check the image's name, tag and pull secret: "+describe+
 			"; without access to its registry: `rookery image load FILE`"
 	case o.reason == health.Exited:
-		p.See, p.Do = adminapi.SeeLogs, "read its log: "+crashes+"; then restart it with `rookery compose up` or "+
+		p.See, p.Do = adminwire.SeeLogs, "read its log: "+crashes+"; then restart it with `rookery compose up` or "+
 			command("delete pod", pod)+". With `restart: unless-stopped` it restarts by itself"
 	case o.reason == health.CrashLoop:
-		p.See, p.Do = adminapi.SeeLogs, "read why it crashed: "+crashes
+		p.See, p.Do = adminwire.SeeLogs, "read why it crashed: "+crashes
 	case o.reason == health.HeldBack:
 		p.Do = "nothing: it starts if `rookery backup promote` makes this copy the site"
 	case o.reason == missingObject:

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 func TestPeersThatAreOffRaiseNoAlert(t *testing.T) {
@@ -14,9 +15,9 @@ func TestPeersThatAreOffRaiseNoAlert(t *testing.T) {
 		{Name: "h3", State: adminapi.Dead, Role: adminapi.Replica, Off: true},
 	}}
 	found := append(Facts{Status: s}.peers(),
-		adminapi.Problem{ID: "deployment/shop/web/survival", LostWith: "h1"},
-		adminapi.Problem{ID: "volume/shop/alone", LostWith: "h1"},
-		adminapi.Problem{ID: "volume/shop/waits", LostWith: "h1", Failover: true, Severity: adminapi.Critical})
+		adminwire.Problem{ID: "deployment/shop/web/survival", LostWith: "h1"},
+		adminwire.Problem{ID: "volume/shop/alone", LostWith: "h1"},
+		adminwire.Problem{ID: "volume/shop/waits", LostWith: "h1", Failover: true, Severity: adminwire.Critical})
 	var got []string
 	for _, p := range WhileOff(found, s.Peers) {
 		got = append(got, p.ID+" "+p.Severity)

@@ -8,15 +8,16 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 )
 
-func (f Facts) quorum() []adminapi.Problem {
+func (f Facts) quorum() []adminwire.Problem {
 	if f.Status.Quorum {
 		return nil
 	}
-	p := adminapi.Problem{
-		ID: adminapi.QuorumID, Severity: adminapi.Critical, Patience: electionTime,
+	p := adminwire.Problem{
+		ID: adminwire.QuorumID, Severity: adminwire.Critical, Patience: electionTime,
 		What: "there is no quorum: nothing can be changed, and pods that must not run twice are paused",
 		Do: "start or reconnect the missing peers; the cluster recovers when a majority is back. " +
 			"If they are lost for good: `rookery recover`. If the cluster was restored from a backup meanwhile, do neither: " +
@@ -34,10 +35,10 @@ func (f Facts) quorum() []adminapi.Problem {
 			p.Patience = rebootTime
 		}
 	}
-	return []adminapi.Problem{p}
+	return []adminwire.Problem{p}
 }
 
-func (f Facts) peers() (all []adminapi.Problem) {
+func (f Facts) peers() (all []adminwire.Problem) {
 	for _, peer := range f.Status.Peers {
 		if peer.Off {
 			all = append(all, switchedOff(peer))
@@ -45,7 +46,7 @@ func (f Facts) peers() (all []adminapi.Problem) {
 		if peer.SwitchedOff() {
 			continue
 		}
-		away := adminapi.Problem{ID: adminapi.PeerID(peer.Name, adminapi.Away)}
+		away := adminwire.Problem{ID: adminwire.PeerID(peer.Name, adminwire.Away)}
 		if f.Announced[peer.Name] {
 			away.Patience = rebootTime
 		}
@@ -81,8 +82,8 @@ func (f Facts) peers() (all []adminapi.Problem) {
 			all = append(all, fullDisk(peer))
 		}
 		if peer.Outdated {
-			all = append(all, adminapi.Problem{
-				ID: adminapi.PeerID(peer.Name, "version"),
+			all = append(all, adminwire.Problem{
+				ID: adminwire.PeerID(peer.Name, "version"),
 				What: fmt.Sprintf("peer %s was downgraded to rookery %s, which cannot read all of the cluster's data: "+
 					"its pods may miss their Secrets, and it may not start again", peer.Name, peer.Version),
 				Do: fmt.Sprintf("install the version of the other peers on %s (`rookery peers` lists them)", peer.Name),
@@ -93,13 +94,13 @@ func (f Facts) peers() (all []adminapi.Problem) {
 }
 
 // fullDisk says what becomes of a peer whose disk is nearly full.
-func fullDisk(peer adminapi.PeerInfo) adminapi.Problem {
+func fullDisk(peer adminapi.PeerInfo) adminwire.Problem {
 	means := "it hands over leadership, and stops receiving the cluster's changes if the disk fills up"
 	if peer.Role == adminapi.Leader {
 		means = "no other peer can take over as leader; when 16 MB are left, changes of the cluster begin to fail"
 	}
-	return adminapi.Problem{
-		ID: adminapi.PeerID(peer.Name, "disk"), Severity: adminapi.Critical,
+	return adminwire.Problem{
+		ID: adminwire.PeerID(peer.Name, "disk"), Severity: adminwire.Critical,
 		What: fmt.Sprintf("the disk of peer %s, which has its data directory, is nearly full: %s", peer.Name, means),
 		Do: fmt.Sprintf("free space on %s until `df -h` shows at least 128 MB for that disk; "+
 			"it recovers a minute later", peer.Name),
@@ -107,12 +108,12 @@ func fullDisk(peer adminapi.PeerInfo) adminapi.Problem {
 }
 
 // nodes compares the peers that live with their Nodes: each is to have one that takes pods.
-func (f Facts) nodes() (all []adminapi.Problem) {
+func (f Facts) nodes() (all []adminwire.Problem) {
 	for _, peer := range f.Status.Peers {
 		if peer.State != adminapi.Alive || peer.Witness || peer.Fitness == fitness.Unfit {
 			continue
 		}
-		p := adminapi.Problem{ID: adminapi.PeerID(peer.Name, "node"), Early: adminapi.Hidden, Do: adminapi.ReadLog(peer.Name)}
+		p := adminwire.Problem{ID: adminwire.PeerID(peer.Name, "node"), Early: adminwire.Hidden, Do: adminwire.ReadLog(peer.Name)}
 		i := slices.IndexFunc(f.Nodes, func(n *corev1.Node) bool { return n.Name == peer.Name })
 		if i < 0 {
 			p.What = fmt.Sprintf("peer %s has no Node, and so gets no pods", peer.Name)
@@ -122,15 +123,15 @@ func (f Facts) nodes() (all []adminapi.Problem) {
 		if ready := readiness(f.Nodes[i]); ready.Status != corev1.ConditionTrue {
 			p.What, p.Patience = reasoned("peer "+peer.Name+" is not ready, and gets no pods", ready.Reason, ready.Message), busyTime
 			if ready.Reason == "ContainerEngineUnavailable" {
-				p.ID = adminapi.PeerID(peer.Name, "podman") // the peer says it better, if it can
+				p.ID = adminwire.PeerID(peer.Name, "podman") // the peer says it better, if it can
 			}
 			all = append(all, p)
 		}
 		if f.Nodes[i].Spec.Unschedulable && !peer.Off {
-			all = append(all, adminapi.Problem{
-				ID: adminapi.PeerID(peer.Name, "cordoned"), Severity: adminapi.Remark,
+			all = append(all, adminwire.Problem{
+				ID: adminwire.PeerID(peer.Name, "cordoned"), Severity: adminwire.Remark,
 				What: fmt.Sprintf("peer %s is cordoned: it gets no new pods", peer.Name), Do: "`rookery uncordon " + peer.Name + "`",
-				Cure: adminapi.Cure{Action: adminapi.CureUncordon, Label: "Uncordon"},
+				Cure: adminwire.Cure{Action: adminwire.CureUncordon, Label: "Uncordon"},
 			})
 		}
 	}
@@ -146,23 +147,23 @@ func readiness(node *corev1.Node) (ready corev1.NodeCondition) {
 }
 
 // voters says that the cluster would have no quorum after the loss of one peer, although all are there.
-func (f Facts) voters() []adminapi.Problem {
+func (f Facts) voters() []adminwire.Problem {
 	peers := f.Status.Peers
-	p := adminapi.Problem{ID: "survival/quorum"}
+	p := adminwire.Problem{ID: "survival/quorum"}
 	switch len(peers) {
 	case 1:
-		p.Severity, p.What = adminapi.Remark, "this site is one machine: nothing here survives its loss"
-		p.See, p.Do = adminapi.SeeBackups, "back up to another machine with `rookery backup schedule DESTINATION`; "+
+		p.Severity, p.What = adminwire.Remark, "this site is one machine: nothing here survives its loss"
+		p.See, p.Do = adminwire.SeeBackups, "back up to another machine with `rookery backup schedule DESTINATION`; "+
 			"`rookery token create` prints how to add machines"
 	case 2:
-		p.Early, p.Patience = adminapi.Remark, longTime
+		p.Early, p.Patience = adminwire.Remark, longTime
 		p.What = "this site has two peers: if the one that votes is lost, nothing can be changed and no pod is moved"
 		p.Do = "add a third peer; a very small machine is enough as a witness (`rookery up --witness`)"
 		if slices.ContainsFunc(f.Nodes, func(n *corev1.Node) bool { return accepted(n) }) {
-			p.Severity = adminapi.Remark
+			p.Severity = adminwire.Remark
 		}
 	default:
 		return nil
 	}
-	return []adminapi.Problem{p}
+	return []adminwire.Problem{p}
 }

@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 func TestOverdue(t *testing.T) {
@@ -51,15 +51,15 @@ func TestAdviceGoesByTheReasonWhateverTheContainerSays(t *testing.T) {
 	const said = `message: 'x: ErrImagePull: "db" not found, and is not restarted'`
 	for _, tt := range []struct {
 		status, do string
-		see        adminapi.Topic
+		see        adminwire.Topic
 	}{
-		{`containerStatuses: [{state: {waiting: {reason: ErrImageNeverPull}}}]`, "rookery image load", adminapi.SeeImage},
+		{`containerStatuses: [{state: {waiting: {reason: ErrImageNeverPull}}}]`, "rookery image load", adminwire.SeeImage},
 		{`containerStatuses: [{state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {exitCode: 1, ` + said + `}}}]`,
-			"why it crashed: `rookery crashes -n shop web`", adminapi.SeeLogs},
+			"why it crashed: `rookery crashes -n shop web`", adminwire.SeeLogs},
 		{`containerStatuses: [{name: c, state: {running: {}}}], conditions: [{type: state.rookery.io/c, reason: Unhealthy, ` + said + `}]`,
-			"check the pod's events", adminapi.SeeEvents},
+			"check the pod's events", adminwire.SeeEvents},
 		{`conditions: [{type: PodScheduled, status: "False", reason: Unschedulable, message: 1 Insufficient cpu}]`,
-			"lower the pod's resource requests", adminapi.SeeEvents},
+			"lower the pod's resource requests", adminwire.SeeEvents},
 	} {
 		pod := parse[corev1.Pod](`{metadata: {namespace: shop, name: web}, status: {%s}}`, tt.status)
 		if p := obstacleOf(pod).problem("", pod); !strings.Contains(p.Do, tt.do) || p.See != tt.see {

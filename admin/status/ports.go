@@ -9,13 +9,13 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/sitewire"
 )
 
 // deadPorts are the problems of the ports that have accepted the peers' probes, and now accept none. Each server has
 // one, for its lowest.
-func (c comparison) deadPorts(v lanView) (all []adminapi.Problem) {
+func (c comparison) deadPorts(v lanView) (all []adminwire.Problem) {
 	lost, probers, accepted := map[netip.AddrPort]sitewire.Port{}, map[netip.AddrPort][]string{}, map[netip.AddrPort]bool{}
 	for _, peer := range slices.Sorted(maps.Keys(v.reports)) {
 		for _, p := range v.reports[peer].Ports {
@@ -53,9 +53,9 @@ func (c comparison) serverOf(s sitewire.Server) (kind string, _ metav1.Object) {
 	return "", nil
 }
 
-func deadPort(port sitewire.Port, probers []string) adminapi.Problem {
-	p := adminapi.Problem{
-		ID: "port", Severity: adminapi.Warning, Early: adminapi.Hidden,
+func deadPort(port sitewire.Port, probers []string) adminwire.Problem {
+	p := adminwire.Problem{
+		ID: "port", Severity: adminwire.Warning, Early: adminwire.Hidden,
 		What: fmt.Sprintf("no longer answers at %s, as probed from %s: ", port.Address, joined(probers, "and")),
 	}
 	if port.Outcome == sitewire.Refused {

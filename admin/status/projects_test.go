@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 func TestAnUnfinishedProjectIsNamedAsComposeNamesIt(t *testing.T) {
@@ -15,11 +15,11 @@ func TestAnUnfinishedProjectIsNamedAsComposeNamesIt(t *testing.T) {
 		t.Fatalf("%+v", all)
 	}
 	p := all[0]
-	if p.ID != "project/my-app/my_app/unfinished" || p.Object != (adminapi.Object{Kind: "Project", Namespace: "my-app", Name: "my_app"}) ||
+	if p.ID != "project/my-app/my_app/unfinished" || p.Object != (adminwire.Object{Kind: "Project", Namespace: "my-app", Name: "my_app"}) ||
 		!strings.Contains(p.Do, "`rookery compose -p my_app down`") {
 		t.Errorf("%+v", p)
 	}
-	if p.Early != adminapi.Hidden {
+	if p.Early != adminwire.Hidden {
 		t.Error("an `up` that is under way is a problem")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/internal/private"
 )
@@ -41,14 +41,14 @@ func answersAt(s *corev1.Service, a netip.Addr) bool {
 
 // PublicPorts reports the Services that answer at one of the peer's addresses that is public, only because they predate
 // [published.PublicAnnotation].
-func PublicPorts(self string, addresses []netip.Addr, services []*corev1.Service) (all []adminapi.Problem) {
+func PublicPorts(self string, addresses []netip.Addr, services []*corev1.Service) (all []adminwire.Problem) {
 	for _, s := range slices.SortedFunc(slices.Values(services), published.Precedence) {
 		i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return private.IsPublic(a) && answersAt(s, a) })
 		if i < 0 || ChoosesItsAddresses(s) {
 			continue
 		}
 		annotate := fmt.Sprintf("rookery -n %s annotate service %s %s", s.Namespace, s.Name, published.PublicAnnotation)
-		problem := adminapi.OnPeer(self, "public/"+s.Namespace+"/"+s.Name, adminapi.Warning,
+		problem := adminwire.OnPeer(self, "public/"+s.Namespace+"/"+s.Name, adminwire.Warning,
 			fmt.Sprintf("Service %s/%s is open to the Internet at %s, whatever the machine's firewall says",
 				s.Namespace, s.Name, addresses[i]),
 			fmt.Sprintf("close it with `%[1]s=`, or keep it open with `%[1]s=%[2]s` (in a Compose file: "+
@@ -69,7 +69,7 @@ func HasUnchosenHostPorts(pod *corev1.Pod) bool {
 }
 
 // PublicHostPorts is [PublicPorts] for the peer's pods that [HasUnchosenHostPorts].
-func PublicHostPorts(self string, addresses []netip.Addr, pods []*corev1.Pod) (all []adminapi.Problem) {
+func PublicHostPorts(self string, addresses []netip.Addr, pods []*corev1.Pod) (all []adminwire.Problem) {
 	for _, pod := range pods {
 		i := slices.IndexFunc(addresses, func(a netip.Addr) bool {
 			return private.IsPublic(a) && slices.ContainsFunc(pod.Status.PodIPs, func(ip corev1.PodIP) bool {
@@ -77,7 +77,7 @@ func PublicHostPorts(self string, addresses []netip.Addr, pods []*corev1.Pod) (a
 			})
 		})
 		if i >= 0 {
-			all = append(all, adminapi.OnPeer(self, "public/"+pod.Namespace+"/"+pod.Name, adminapi.Warning,
+			all = append(all, adminwire.OnPeer(self, "public/"+pod.Namespace+"/"+pod.Name, adminwire.Warning,
 				fmt.Sprintf("the host ports of pod %s/%s are open to the Internet at %s, whatever the machine's firewall says",
 					pod.Namespace, pod.Name, addresses[i]),
 				fmt.Sprintf(`give its template the annotation %s: "" to close them, or %q to keep them open`, published.PublicAnnotation, self)))

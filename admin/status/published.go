@@ -9,13 +9,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/published"
 )
 
 // publishedPorts are the clashes of published ports with other objects, which admission has only warned of or could
 // not see. Each peer tells of those with its programs itself.
-func (c comparison) publishedPorts() (all []adminapi.Problem) {
+func (c comparison) publishedPorts() (all []adminwire.Problem) {
 	for _, s := range c.Services {
 		if !published.Is(s) || s.DeletionTimestamp != nil {
 			continue
@@ -23,20 +23,20 @@ func (c comparison) publishedPorts() (all []adminapi.Problem) {
 		ports, err := published.Of(s)
 		if err != nil {
 			what := "publishes nothing: " + err.Error()
-			all = append(all, c.about("Service", s, adminapi.Problem{
+			all = append(all, c.about("Service", s, adminwire.Problem{
 				ID: "published", What: what, Redacted: what,
 				Do: "correct the annotation: " + command("edit service", s),
 			}))
 			continue
 		}
 		if lost := c.lostPorts(s, ports, false); lost != "" {
-			all = append(all, c.about("Service", s, adminapi.Problem{
-				ID: "published", Early: adminapi.Hidden, Patience: settleTime,
+			all = append(all, c.about("Service", s, adminwire.Problem{
+				ID: "published", Early: adminwire.Hidden, Patience: settleTime,
 				What: lost, Redacted: c.lostPorts(s, ports, true), Do: "give one of the two another port",
 			}))
 		}
 		if port, ok := c.ingressPort(ports); ok {
-			all = append(all, c.about("Service", s, adminapi.Problem{
+			all = append(all, c.about("Service", s, adminwire.Problem{
 				ID: "ingress", Patience: settleTime,
 				What: fmt.Sprintf("publishes %s, so no Ingress or Gateway is served there", port),
 				Do: "give it an Ingress or another port; or change ingress-http and ingress-https. If it is your own Traefik, " +

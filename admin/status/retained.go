@@ -8,7 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/delivery"
 )
 
@@ -16,7 +16,7 @@ import (
 const maxRetained = 3
 
 // retained is what a Source has not pruned, and nothing else uses. Deleting is advised only for what has no data.
-func (c comparison) retained(s *delivery.Source) (all []adminapi.Problem) {
+func (c comparison) retained(s *delivery.Source) (all []adminwire.Problem) {
 	if s.Status.Update != nil { // it may still need them
 		return nil
 	}
@@ -35,7 +35,7 @@ func (c comparison) retained(s *delivery.Source) (all []adminapi.Problem) {
 			names = append(names[:maxRetained], fmt.Sprintf("%d more", len(names)-maxRetained))
 		}
 		if len(names) > 0 {
-			all = append(all, adminapi.Problem{ID: id, Severity: adminapi.Remark, What: what + strings.Join(names, ", "), Do: do})
+			all = append(all, adminwire.Problem{ID: id, Severity: adminwire.Remark, What: what + strings.Join(names, ", "), Do: do})
 		}
 	}
 	remark("retained", "no longer declares these objects, which were not pruned: ",

@@ -11,6 +11,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -114,7 +115,7 @@ func quorumRisks(peers []adminapi.PeerInfo) (all []adminapi.Risk) {
 	return all
 }
 
-func problemRisks(problems []adminapi.Problem) (all []adminapi.Risk) {
+func problemRisks(problems []adminwire.Problem) (all []adminapi.Risk) {
 	for _, p := range problems {
 		if p.LostWith != "" || unknown(p) {
 			all = append(all, adminapi.Risk{Peer: p.LostWith, What: p.What, Object: p.Object})
@@ -124,7 +125,7 @@ func problemRisks(problems []adminapi.Problem) (all []adminapi.Risk) {
 }
 
 // unknown tells whether a problem leaves open what would survive: facts are missing, or an earlier version has found it.
-func unknown(p adminapi.Problem) bool {
+func unknown(p adminwire.Problem) bool {
 	silent := strings.HasPrefix(p.ID, "volumes/") && strings.HasSuffix(p.ID, "/silent")
 	earlier := strings.Count(p.ID, "/") == 3 && strings.HasSuffix(p.ID, "/survival")
 	return silent || earlier || p.ID == "cluster/volumes" || p.ID == "cluster/objects"
@@ -166,12 +167,12 @@ func volumeRisks(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVo
 func summary(risks []adminapi.Risk) string {
 	var quorum bool
 	var peers, subjects []string
-	objects := map[string]map[adminapi.Object]bool{"application": {}, "volume": {}, "snapshot": {}}
+	objects := map[string]map[adminwire.Object]bool{"application": {}, "volume": {}, "snapshot": {}}
 	for _, r := range risks {
 		if r.Peer == "" {
 			continue
 		}
-		if peers = append(peers, r.Peer); r.Object == (adminapi.Object{}) {
+		if peers = append(peers, r.Peer); r.Object == (adminwire.Object{}) {
 			quorum = true
 		} else {
 			objects[nounOf(r.Object)][r.Object] = true
@@ -204,7 +205,7 @@ func summary(risks []adminapi.Risk) string {
 	return joined(subjects, "and") + " would not survive the loss of " + joined(peers, "or")
 }
 
-func nounOf(o adminapi.Object) string {
+func nounOf(o adminwire.Object) string {
 	switch o.Kind {
 	case "PersistentVolumeClaim", "PersistentVolume":
 		return "volume"

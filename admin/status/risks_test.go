@@ -9,6 +9,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -27,17 +28,17 @@ func peersOf(text string) (all []adminapi.PeerInfo) {
 
 func TestSurvival(t *testing.T) {
 	const three = "a:leader b:voter c:voter"
-	web, data := adminapi.ObjectOf("Deployment", "shop/web"), adminapi.ObjectOf("PersistentVolumeClaim", "shop/data")
+	web, data := adminwire.ObjectOf("Deployment", "shop/web"), adminwire.ObjectOf("PersistentVolumeClaim", "shop/data")
 	for _, c := range []struct {
 		peers    string
-		problems []adminapi.Problem
+		problems []adminwire.Problem
 		local    []adminapi.Risk
 		want     string
 		risks    int
 	}{
 		{peers: three, want: "Everything would survive the loss of any one machine."},
 		{peers: "a:leader b:voter w:voter:witness", want: "Everything would survive the loss of any one machine."},
-		{peers: three, problems: []adminapi.Problem{{ID: "deployment/shop/survival", Object: web}},
+		{peers: three, problems: []adminwire.Problem{{ID: "deployment/shop/survival", Object: web}},
 			want: "Everything would survive the loss of any one machine."},
 		{peers: "a:leader", want: "This site is one machine: nothing would survive its loss.", risks: 1},
 		{peers: "a:leader b:replica", want: "The quorum would not survive the loss of a.", risks: 1},
@@ -51,14 +52,14 @@ func TestSurvival(t *testing.T) {
 			want: "While e is away, all that runs would survive the loss of one more machine."},
 		{peers: "a:voter b:voter:away c:voter:away", risks: 1,
 			want: "There is no quorum: if a machine is lost now, nothing moves to another one."},
-		{peers: three, problems: []adminapi.Problem{{Object: data, LostWith: "b", Pending: true}}, risks: 1,
+		{peers: three, problems: []adminwire.Problem{{Object: data, LostWith: "b", Pending: true}}, risks: 1,
 			want: "1 volume would not survive the loss of b."},
-		{peers: "a:leader b:replica", problems: []adminapi.Problem{{Object: web, LostWith: "b"}},
-			local: []adminapi.Risk{{Peer: "b", Object: data}, {Peer: "a", Object: adminapi.ObjectOf(data.Kind, "shop/more")}}, risks: 4,
+		{peers: "a:leader b:replica", problems: []adminwire.Problem{{Object: web, LostWith: "b"}},
+			local: []adminapi.Risk{{Peer: "b", Object: data}, {Peer: "a", Object: adminwire.ObjectOf(data.Kind, "shop/more")}}, risks: 4,
 			want: "The quorum, at least 1 application and 2 volumes would not survive the loss of a or b."},
-		{peers: three, problems: []adminapi.Problem{{ID: "volumes/b/silent"}}, risks: 1,
+		{peers: three, problems: []adminwire.Problem{{ID: "volumes/b/silent"}}, risks: 1,
 			want: "It is not known whether everything would survive the loss of a machine."},
-		{peers: three, problems: []adminapi.Problem{{ID: "deployment/shop/web/survival"}}, risks: 1,
+		{peers: three, problems: []adminwire.Problem{{ID: "deployment/shop/web/survival"}}, risks: 1,
 			want: "It is not known whether everything would survive the loss of a machine."},
 	} {
 		s := adminapi.Status{Peers: peersOf(c.peers), Quorum: strings.Contains(c.peers, "leader"), Remarks: c.problems}

@@ -18,13 +18,13 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	schedulerutil "k8s.io/kubernetes/pkg/scheduler/util"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/control/controller"
 )
 
-func (c comparison) services(sets []workload) (all []adminapi.Problem) {
+func (c comparison) services(sets []workload) (all []adminwire.Problem) {
 	served := map[string]map[string]bool{} // the names of the ports that have endpoints, by Service
 	for _, slice := range c.Slices {
 		key := slice.Namespace + "/" + slice.Labels[discoveryv1.LabelServiceName]
@@ -45,25 +45,25 @@ func (c comparison) services(sets []workload) (all []adminapi.Problem) {
 			all = append(all, c.about("Service", s, c.noAddress(s)))
 		}
 		if ranges := published.SourceRanges(s); s.Spec.Type == corev1.ServiceTypeLoadBalancer && slices.Equal(ranges, []string{""}) {
-			all = append(all, c.about("Service", s, adminapi.Problem{
-				ID: "sources", Severity: adminapi.Warning,
+			all = append(all, c.about("Service", s, adminwire.Problem{
+				ID: "sources", Severity: adminwire.Warning,
 				What: "admits no client: its annotation " + corev1.AnnotationLoadBalancerSourceRangesKey + " is empty",
 				Do:   "list the clients' networks there, or remove the annotation: " + command("edit service", s),
 			}))
 		}
 		if why := c.leadsNowhere(s, served[s.Namespace+"/"+s.Name], sets); why != "" {
-			all = append(all, c.about("Service", s, adminapi.Problem{
-				Early: adminapi.Hidden, Patience: settleTime, What: "has no endpoints: " + why,
+			all = append(all, c.about("Service", s, adminwire.Problem{
+				Early: adminwire.Hidden, Patience: settleTime, What: "has no endpoints: " + why,
 				Do: "make its selector and targetPort match its pods: " + command("edit service", s),
 			}))
 		} else if len(s.Spec.Selector) == 0 && served[s.Namespace+"/"+s.Name] == nil && s.Spec.Type != corev1.ServiceTypeExternalName {
-			all = append(all, c.about("Service", s, adminapi.Problem{
-				Severity: adminapi.Remark, What: "has no endpoints: it has no selector and no EndpointSlice",
+			all = append(all, c.about("Service", s, adminwire.Problem{
+				Severity: adminwire.Remark, What: "has no endpoints: it has no selector and no EndpointSlice",
 				Do: "add a selector: " + command("edit service", s),
 			}))
 		} else if why := c.undeclaredPort(s); why != "" {
-			all = append(all, c.about("Service", s, adminapi.Problem{
-				Severity: adminapi.Remark, What: "may have the wrong port: " + why,
+			all = append(all, c.about("Service", s, adminwire.Problem{
+				Severity: adminwire.Remark, What: "may have the wrong port: " + why,
 				Do: "if it does not answer, correct its targetPort: " + command("edit service", s),
 			}))
 		}
@@ -72,9 +72,9 @@ func (c comparison) services(sets []workload) (all []adminapi.Problem) {
 }
 
 // noAddress is the problem of a LoadBalancer Service without an address.
-func (c comparison) noAddress(s *corev1.Service) adminapi.Problem {
-	p := adminapi.Problem{
-		ID: "address", Early: adminapi.Hidden, What: reasoned("has no address on the LAN", c.warning(s)),
+func (c comparison) noAddress(s *corev1.Service) adminwire.Problem {
+	p := adminwire.Problem{
+		ID: "address", Early: adminwire.Hidden, What: reasoned("has no address on the LAN", c.warning(s)),
 		Do: "add a free LAN address to load-balancer-addresses with `rookery settings set`, or make it a NodePort: " +
 			command("patch service", s, `-p '{"spec":{"type":"NodePort"}}'`),
 	}
@@ -134,17 +134,17 @@ func (c comparison) undeclaredPort(s *corev1.Service) string {
 }
 
 // takenPorts are the pods whose host port gets the requests that are meant for Ingresses.
-func (c comparison) takenPorts() (all []adminapi.Problem) {
+func (c comparison) takenPorts() (all []adminwire.Problem) {
 	for _, pods := range c.podsOf {
 		for _, pod := range pods {
 			for _, port := range schedulerutil.GetHostPorts(pod) {
 				node := find(c.Nodes, func(n *corev1.Node) bool { return n.Name == pod.Spec.NodeName })
 				if node != nil && !pod.Spec.HostNetwork && port.Protocol == corev1.ProtocolTCP && slices.Contains(c.IngressPorts(node), fmt.Sprint(port.HostPort)) {
-					p := c.about("pod", pod, adminapi.Problem{
+					p := c.about("pod", pod, adminwire.Problem{
 						What: fmt.Sprintf("has the hostPort %d, so %s serves no Ingress there", port.HostPort, node.Name),
 						Do:   "give it an Ingress or another port; or change ingress-http and ingress-https",
 					})
-					p.ID = adminapi.PeerID(node.Name, fmt.Sprint("port/", port.HostPort))
+					p.ID = adminwire.PeerID(node.Name, fmt.Sprint("port/", port.HostPort))
 					all = append(all, p)
 				}
 			}
@@ -154,12 +154,12 @@ func (c comparison) takenPorts() (all []adminapi.Problem) {
 }
 
 // ingresses makes one problem of the faults of each object.
-func (c comparison) ingresses() (all []adminapi.Problem) {
+func (c comparison) ingresses() (all []adminwire.Problem) {
 	messages, severity := map[owner][]string{}, map[owner]string{}
 	for _, f := range c.Faults {
 		of := owner{f.Kind, f.Namespace, f.Name}
 		if f.Closed {
-			severity[of] = adminapi.Critical
+			severity[of] = adminwire.Critical
 		}
 		messages[of] = append(messages[of], f.Message)
 	}
@@ -169,7 +169,7 @@ func (c comparison) ingresses() (all []adminapi.Problem) {
 			obj = ing
 		}
 		slices.Sort(said)
-		all = append(all, c.about(of.kind, obj, adminapi.Problem{
+		all = append(all, c.about(of.kind, obj, adminwire.Problem{
 			ID: "served", Severity: severity[of], Patience: settleTime,
 			What: "is not served as configured: " + strings.Join(slices.Compact(said), "; "),
 		}))
@@ -182,11 +182,11 @@ func (c comparison) ingresses() (all []adminapi.Problem) {
 const expiryNotice = 14 * 24 * time.Hour
 
 // Certificates names those that clients refuse, or soon will. They are by "namespace/name" of their Secret.
-func Certificates(served map[string]*x509.Certificate, now time.Time) (all []adminapi.Problem) {
+func Certificates(served map[string]*x509.Certificate, now time.Time) (all []adminwire.Problem) {
 	for _, name := range slices.Sorted(maps.Keys(served)) {
 		cert := served[name]
-		p := adminapi.Problem{
-			ID: "certificate/" + name, Severity: adminapi.Critical,
+		p := adminwire.Problem{
+			ID: "certificate/" + name, Severity: adminwire.Critical,
 			What: fmt.Sprintf("the certificate of Secret %s (%s) ", name, cmp.Or(strings.Join(cert.DNSNames, ", "), cert.Subject.CommonName)),
 			Do: "put a new certificate into that Secret. With ACME, the events of its Ingress or Gateway say why renewal fails; " +
 				"if cert-manager made it and is gone, annotate the Ingress or Gateway with `ingress.rookery.io/acme=true`",
@@ -198,7 +198,7 @@ func Certificates(served map[string]*x509.Certificate, now time.Time) (all []adm
 			p.What += "is served, and not valid before " + cert.NotBefore.Local().Format(time.DateTime)
 			p.Patience = busyTime
 		case left < min(expiryNotice, cert.NotAfter.Sub(cert.NotBefore)/4):
-			p.Severity = adminapi.Warning
+			p.Severity = adminwire.Warning
 			p.What += "expires on " + cert.NotAfter.Local().Format(time.DateTime)
 		default:
 			continue

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/health"
@@ -119,7 +119,7 @@ func (c comparison) subject(kind string, obj metav1.Object) string {
 }
 
 // problem is [obstacle.problem] for a pod of the service.
-func (s service) problem(o obstacle, pod *corev1.Pod) adminapi.Problem {
+func (s service) problem(o obstacle, pod *corev1.Pod) adminwire.Problem {
 	const edit = ", and run `rookery compose up -d` in the project's directory"
 	p, logs := o.problem("", pod), s.command("logs")
 	p.What = cmp.Or(o.plain, o.why)
@@ -133,7 +133,7 @@ func (s service) problem(o obstacle, pod *corev1.Pod) adminapi.Problem {
 	case o.reason == health.CrashLoop:
 		p.Do = "read why it crashed: " + logs
 	case o.reason == health.Unhealthy:
-		p.See, p.Do = adminapi.SeeLogs, "read its log: "+logs+"; or correct its healthcheck"+edit
+		p.See, p.Do = adminwire.SeeLogs, "read its log: "+logs+"; or correct its healthcheck"+edit
 	case o.reason == "" || p.Do == eventsAdvice(pod):
 		p.Do = s.advice()
 	}
@@ -146,7 +146,7 @@ func (s service) advice() string {
 }
 
 // Refer gives the problems of Compose projects their Project, Service and Folder, by their objects.
-func (o Objects) Refer(problems []adminapi.Problem) {
+func (o Objects) Refer(problems []adminwire.Problem) {
 	services := o.composeServices()
 	for i := range problems {
 		p := &problems[i]

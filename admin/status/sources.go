@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/delivery"
 	"github.com/rundigitalplatform/rookery/internal/window"
 )
@@ -20,7 +20,7 @@ const (
 )
 
 // sources are the problems that the status of each Source tells.
-func (c comparison) sources() (all []adminapi.Problem) {
+func (c comparison) sources() (all []adminwire.Problem) {
 	for _, s := range c.Sources {
 		for _, p := range slices.Concat(failedSteps(s), c.rejection(s), slowUpdate(s), waitingRevision(s, c.Now),
 			leftAlone(s), c.retained(s)) {
@@ -31,12 +31,12 @@ func (c comparison) sources() (all []adminapi.Problem) {
 }
 
 // Unfollowed is the problem of a leader whose version has no Sources, in a cluster that has so many.
-func Unfollowed(leader string, sources int) []adminapi.Problem {
+func Unfollowed(leader string, sources int) []adminwire.Problem {
 	if sources == 0 {
 		return nil
 	}
-	return []adminapi.Problem{{
-		ID:   adminapi.PeerID(leader, "sources"),
+	return []adminwire.Problem{{
+		ID:   adminwire.PeerID(leader, "sources"),
 		What: "peer " + leader + " is the leader, and is too old for Sources: none is synced or updated",
 		Do:   "install the version of the other peers on " + leader + " (`rookery peers` lists them)",
 	}}
@@ -50,7 +50,7 @@ func syncCommand(verb string, s *delivery.Source) string {
 	return fmt.Sprintf("`rookery sync %s -n %s %s`", verb, s.Namespace, s.Name)
 }
 
-func failedSteps(s *delivery.Source) (all []adminapi.Problem) {
+func failedSteps(s *delivery.Source) (all []adminwire.Problem) {
 	wordings := map[delivery.Step]string{
 		delivery.StepFetch: "cannot be fetched", delivery.StepVerify: "refuses %s", delivery.StepRender: "cannot render %s",
 		delivery.StepCheck: "fails the dry run of %s", delivery.StepImages: "cannot get the images of %s",
@@ -61,44 +61,44 @@ func failedSteps(s *delivery.Source) (all []adminapi.Problem) {
 	for _, f := range s.Status.Failures {
 		what := cmp.Or(wordings[f.Step], "fails at the step "+string(f.Step))
 		what = strings.Replace(what, "%s", cmp.Or(f.Revision, "its revision"), 1)
-		p := adminapi.Problem{
+		p := adminwire.Problem{
 			ID: strings.ToLower(string(f.Step)), What: reasoned(what, f.Message),
 			Do:   stepAdvice(f.Step, s) + "; it is retried automatically, or at once with " + syncCommand("now", s),
-			Cure: sourceCure(adminapi.CureSync),
+			Cure: sourceCure(adminwire.CureSync),
 		}
 		switch f.Step {
 		case delivery.StepFetch, delivery.StepImages:
 			if s.Status.Current != nil { // else it has never worked, and somebody waits for it
-				p.Patience, p.Early = offlineTime, adminapi.Remark
+				p.Patience, p.Early = offlineTime, adminwire.Remark
 			}
 			offline := slices.ContainsFunc(s.Status.Failures, func(f delivery.Failure) bool { return f.Step == delivery.StepFetch })
 			if !offline { // the uplink works, so the image's name may be wrong
 				p.Patience = min(p.Patience, busyTime)
 			}
 		case delivery.StepUndo:
-			p.Severity = adminapi.Critical
+			p.Severity = adminwire.Critical
 		case delivery.StepApply:
 			if f.Final {
 				p.Do = "publish a revision that works, or try this one again with " + syncCommand("now --retry", s)
-				p.Cure = sourceCure(adminapi.CureSyncRetry)
+				p.Cure = sourceCure(adminwire.CureSyncRetry)
 			}
 		case delivery.StepRun:
-			p.Do = adminapi.ReadLog("the leader") + "; `rookery peers` names the leader"
+			p.Do = adminwire.ReadLog("the leader") + "; `rookery peers` names the leader"
 		}
 		all = append(all, p)
 	}
 	return all
 }
 
-func (c comparison) rejection(s *delivery.Source) []adminapi.Problem {
+func (c comparison) rejection(s *delivery.Source) []adminwire.Problem {
 	r := s.Status.Rejected
 	if r == nil || r.ByHand {
 		return nil
 	}
 	what, do := "has undone "+r.Name, "publish a revision that works, or try this one again with "+syncCommand("now --retry", s)
-	cure := sourceCure(adminapi.CureSyncRetry)
+	cure := sourceCure(adminwire.CureSyncRetry)
 	if u := s.Status.Update; u != nil && u.Digest == r.Digest {
-		cure = adminapi.Cure{}
+		cure = adminwire.Cure{}
 		if u.Phase == delivery.Failed {
 			return nil // slowUpdate says it
 		}
@@ -107,14 +107,14 @@ func (c comparison) rejection(s *delivery.Source) []adminapi.Problem {
 	if what = reasoned(what, r.Reason); r.Data != "" {
 		what += "; " + c.dataOf(r)
 	}
-	return []adminapi.Problem{{ID: "rejected", What: what, Do: do, Cure: cure, Crashed: itemObject(r.Crashed)}}
+	return []adminwire.Problem{{ID: "rejected", What: what, Do: do, Cure: cure, Crashed: itemObject(r.Crashed)}}
 }
 
-func itemObject(item delivery.Item) adminapi.Object {
-	return adminapi.Object{Kind: item.Kind, Namespace: item.Namespace, Name: item.Name}
+func itemObject(item delivery.Item) adminwire.Object {
+	return adminwire.Object{Kind: item.Kind, Namespace: item.Namespace, Name: item.Name}
 }
 
-func slowUpdate(s *delivery.Source) []adminapi.Problem {
+func slowUpdate(s *delivery.Source) []adminwire.Problem {
 	u := s.Status.Update
 	switch {
 	case u == nil:
@@ -124,14 +124,14 @@ func slowUpdate(s *delivery.Source) []adminapi.Problem {
 		if r := s.Status.Rejected; why == "" && r != nil && r.Digest == u.Digest {
 			why = r.Reason
 		}
-		p := adminapi.Problem{
+		p := adminwire.Problem{
 			ID: "failed", What: reasoned("has applied "+u.Name+", which has failed and is still in place", why),
 			Do: "publish a revision that works", Crashed: itemObject(u.Crashed),
 		}
 		if s.Status.Current != nil {
 			p.Do += ", or go back with " + syncCommand("undo", s)
 		}
-		return []adminapi.Problem{p}
+		return []adminwire.Problem{p}
 	}
 	// An update and its undo may each take the timeout. Beyond that, as for a canary that waits, a person should look.
 	patience := 2*cmp.Or(s.Spec.Timeout.Duration, delivery.DefaultTimeout) + busyTime
@@ -142,45 +142,45 @@ func slowUpdate(s *delivery.Source) []adminapi.Problem {
 		delivery.Preparing: "is preparing to apply %s", delivery.Applying: "is applying %s",
 		delivery.Watching: "has applied %s, and is checking its health",
 	}[u.Phase], "is going back to the revision before %s")
-	return []adminapi.Problem{{
-		ID: "update", Patience: patience, Early: adminapi.Hidden,
+	return []adminwire.Problem{{
+		ID: "update", Patience: patience, Early: adminwire.Hidden,
 		What: reasoned(fmt.Sprintf(doing, u.Name), u.Waiting), Crashed: itemObject(u.Crashed),
 		Do: "this takes longer than it should; " + syncCommand("show", s) + " shows what it waits for",
 	}}
 }
 
 // waitingRevision is one that waits for no reason that a failure, a hold or the window gives.
-func waitingRevision(s *delivery.Source, now time.Time) []adminapi.Problem {
+func waitingRevision(s *delivery.Source, now time.Time) []adminwire.Problem {
 	next := s.Status.Next
 	if next == nil || s.Spec.Hold != "" || s.Status.Update != nil || len(s.Status.Failures) > 0 {
 		return nil
 	}
 	if !next.Pulled {
-		return []adminapi.Problem{{
-			ID: "next", Patience: pullTime, Early: adminapi.Remark, What: "is pulling the images of " + next.Name,
+		return []adminwire.Problem{{
+			ID: "next", Patience: pullTime, Early: adminwire.Remark, What: "is pulling the images of " + next.Name,
 			Do: "wait; if it takes too long, check the connection to the registry",
 		}}
 	}
 	if w, err := window.Parse(s.Spec.Window); s.Spec.Window != "" && err == nil && !w.Open(now) && !next.Urgent {
-		return []adminapi.Problem{{
-			ID: "window", Severity: adminapi.Remark, What: fmt.Sprintf("has %s ready for its window, %s", next.Name, s.Spec.Window),
+		return []adminwire.Problem{{
+			ID: "window", Severity: adminwire.Remark, What: fmt.Sprintf("has %s ready for its window, %s", next.Name, s.Spec.Window),
 			Do: syncCommand("diff", s) + " shows what will change",
 		}}
 	}
-	return []adminapi.Problem{{ID: "next", Patience: longTime, Early: adminapi.Hidden, What: "has " + next.Name + " ready, and does not apply it"}}
+	return []adminwire.Problem{{ID: "next", Patience: longTime, Early: adminwire.Hidden, What: "has " + next.Name + " ready, and does not apply it"}}
 }
 
 // leftAlone is what is not as the origin says, and that no step will change.
-func leftAlone(s *delivery.Source) (all []adminapi.Problem) {
+func leftAlone(s *delivery.Source) (all []adminwire.Problem) {
 	if s.Spec.Hold != "" {
-		all = append(all, adminapi.Problem{
-			ID: "hold", Severity: adminapi.Remark, What: reasoned("is on hold", s.Spec.Hold),
-			Do: "end the hold with " + syncCommand("resume", s), Cure: sourceCure(adminapi.CureResume),
+		all = append(all, adminwire.Problem{
+			ID: "hold", Severity: adminwire.Remark, What: reasoned("is on hold", s.Spec.Hold),
+			Do: "end the hold with " + syncCommand("resume", s), Cure: sourceCure(adminwire.CureResume),
 		})
 	}
 	if s.Status.ObservedGeneration < s.Generation && len(s.Status.Failures) == 0 {
-		all = append(all, adminapi.Problem{
-			ID: "observed", Patience: longTime, Early: adminapi.Hidden, What: "was created or edited, and has not been synced since",
+		all = append(all, adminwire.Problem{
+			ID: "observed", Patience: longTime, Early: adminwire.Hidden, What: "was created or edited, and has not been synced since",
 			Do: "`rookery sync list` shows whether other Sources keep the leader busy",
 		})
 	}

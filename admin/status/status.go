@@ -18,6 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/check"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // Facts are what a peer knows when somebody asks how it is.
@@ -26,7 +27,7 @@ type Facts struct {
 	Now     time.Time       // by this peer's clock; zero: clocks are not judged
 	State   error           // why the cluster's state cannot be read here; nil: it can
 	Engine  Engine
-	Found   []adminapi.Problem // by others, who know the cure themselves: the disk, firewalls, …
+	Found   []adminwire.Problem // by others, who know the cure themselves: the disk, firewalls, …
 	Address Address
 	Ports   Ports
 	Strain  Strain
@@ -78,56 +79,56 @@ type Other struct {
 }
 
 // Problems are what a human should act on, what concerns the whole cluster first.
-func (f Facts) Problems() []adminapi.Problem {
+func (f Facts) Problems() []adminwire.Problem {
 	return slices.Concat(f.Shared(), f.Own(), f.pods())
 }
 
 // Shared are the problems of peers that any peer can see. They need Status, Now, Nodes, Others and Announced.
-func (f Facts) Shared() []adminapi.Problem {
+func (f Facts) Shared() []adminwire.Problem {
 	return slices.Concat(f.quorum(), f.peers(), f.nodes(), f.clocks(), f.pressure(), f.lagging(), f.voters())
 }
 
 // Own are the problems that only this peer can see. They name it, since other peers show them.
-func (f Facts) Own() []adminapi.Problem {
+func (f Facts) Own() []adminwire.Problem {
 	return slices.Concat(f.apart(), f.machine(), f.damage(), f.load(), f.Found, f.address(), f.network())
 }
 
 // own is a problem of this peer.
-func (f Facts) own(part, severity, what, do string) adminapi.Problem {
-	return adminapi.Problem{ID: adminapi.PeerID(f.Status.Peer, part), Severity: severity, What: what, Do: do}
+func (f Facts) own(part, severity, what, do string) adminwire.Problem {
+	return adminwire.Problem{ID: adminwire.PeerID(f.Status.Peer, part), Severity: severity, What: what, Do: do}
 }
 
 // apart is what a peer suffers that is not with the majority.
-func (f Facts) apart() (all []adminapi.Problem) {
+func (f Facts) apart() (all []adminwire.Problem) {
 	self := f.Status.Peer
 	if f.Superseded {
-		all = append(all, f.own("superseded", adminapi.Critical,
+		all = append(all, f.own("superseded", adminwire.Critical,
 			fmt.Sprintf("`rookery recover` was run on another peer, and %s still has the state from before: it does not vote", self),
 			fmt.Sprintf("start or reconnect that peer; if it is lost too, stop rookery on %s and run `rookery recover`", self)))
 	}
 	if f.Fenced {
-		all = append(all, f.own("fenced", adminapi.Critical,
+		all = append(all, f.own("fenced", adminwire.Critical,
 			fmt.Sprintf("pods that must not run twice are paused or stopped on %s, because it is cut off from the majority or unfit", self),
 			"start or reconnect the missing peers, or repair this one; then they go on there, or run elsewhere"))
 	}
 	return all
 }
 
-func (f Facts) machine() (all []adminapi.Problem) {
+func (f Facts) machine() (all []adminwire.Problem) {
 	self := f.Status.Peer
 	if f.State != nil {
-		all = append(all, f.own("state", adminapi.Critical, fmt.Sprintf("the state cannot be read on %s: %v", self, f.State),
-			"run `systemctl restart rookery` there; if that does not help, "+adminapi.ReadLog(self)))
+		all = append(all, f.own("state", adminwire.Critical, fmt.Sprintf("the state cannot be read on %s: %v", self, f.State),
+			"run `systemctl restart rookery` there; if that does not help, "+adminwire.ReadLog(self)))
 	}
 	switch e := f.Engine; {
 	case e.Down():
-		all = append(all, f.own("podman", adminapi.Critical, fmt.Sprintf("Podman on %s does not answer: %v", self, e.Ping),
+		all = append(all, f.own("podman", adminwire.Critical, fmt.Sprintf("Podman on %s does not answer: %v", self, e.Ping),
 			"on "+self+", run `systemctl restart podman.socket podman.service`"))
 	case len(e.Hanging) > 0:
-		all = append(all, f.own("podman", adminapi.Warning,
+		all = append(all, f.own("podman", adminwire.Warning,
 			fmt.Sprintf("Podman times out for %s on %s", strings.Join(e.Hanging, ", "), self), check.Hangs))
 	case e.Ping != nil:
-		busy := f.own("podman", adminapi.Warning, fmt.Sprintf("Podman on %s has not answered within 3 s: it is busy, or a container hangs", self), check.Hangs)
+		busy := f.own("podman", adminwire.Warning, fmt.Sprintf("Podman on %s has not answered within 3 s: it is busy, or a container hangs", self), check.Hangs)
 		busy.Patience = busyTime
 		all = append(all, busy)
 	}
@@ -140,7 +141,7 @@ func (e Engine) Down() bool {
 }
 
 // pods have general advice, since a status has no reasons. [Objects] know better.
-func (f Facts) pods() (all []adminapi.Problem) {
+func (f Facts) pods() (all []adminwire.Problem) {
 	for _, w := range f.Status.Pods.Waiting {
 		pod, _, _ := strings.Cut(w, ":")
 		namespace, name, _ := strings.Cut(pod, "/")

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // TestProblems has one fact more than a healthy cluster of three in each row.
@@ -40,7 +41,7 @@ func TestProblems(t *testing.T) {
 		{"slow podman", func(f *Facts) { f.Engine.Ping = slow }, []string{"Podman on a has not answered within 3 s"}},
 		{"slow podman that fails", func(f *Facts) { f.Engine = Engine{Ping: slow, Failed: true} }, []string{"Podman on a does not answer"}},
 		{"a hanging container", func(f *Facts) { f.Engine = Engine{Ping: slow, Hanging: []string{"web", "db"}} }, []string{"Podman times out for web, db"}},
-		{"found elsewhere", func(f *Facts) { f.Found = []adminapi.Problem{{What: "disk: full"}} }, []string{"disk: full"}},
+		{"found elsewhere", func(f *Facts) { f.Found = []adminwire.Problem{{What: "disk: full"}} }, []string{"disk: full"}},
 		{"a pod waits", func(f *Facts) { f.Status.Pods.Waiting = []string{"shop/web: web: ImagePullBackOff"} }, []string{"pod shop/web: web: ImagePullBackOff"}},
 
 		{"no route", func(f *Facts) { f.Unrouted = "no device" }, []string{"pods of a may not reach pods on other peers: no device"}},

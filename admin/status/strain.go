@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -33,12 +33,12 @@ type Refusals struct {
 	User, From                string
 }
 
-func (f Facts) damage() (all []adminapi.Problem) {
+func (f Facts) damage() (all []adminwire.Problem) {
 	if f.Strain.Running > damageShown {
 		return nil
 	}
 	say := func(path, what string) {
-		all = append(all, f.own("damage/"+filepath.Base(path), adminapi.Warning, fmt.Sprintf("on %s, %s %s", f.Status.Peer, path, what),
+		all = append(all, f.own("damage/"+filepath.Base(path), adminwire.Warning, fmt.Sprintf("on %s, %s %s", f.Status.Peer, path, what),
 			"check `dmesg` for disk errors, and replace the disk if this recurs. This warning ends after a day, "+
 				"or when rookery restarts"))
 	}
@@ -55,10 +55,10 @@ func (f Facts) damage() (all []adminapi.Problem) {
 	return all
 }
 
-func (f Facts) load() (all []adminapi.Problem) {
+func (f Facts) load() (all []adminwire.Problem) {
 	if r := f.Strain.Refusals; !r.Last.IsZero() && f.Now.Sub(r.Last) < refusalsShown {
-		all = append(all, adminapi.Problem{
-			ID: adminapi.PeerID(f.Status.Peer, "load"), Patience: busyTime,
+		all = append(all, adminwire.Problem{
+			ID: adminwire.PeerID(f.Status.Peer, "load"), Patience: busyTime,
 			What: fmt.Sprintf("peer %s is overloaded: it has delayed %d requests, and refused %d requests and %d events, the last from %q at %s",
 				f.Status.Peer, r.Delayed, r.Requests, r.Events, r.User, r.From),
 			Do: "stop or slow down that client; other clients are still served",
@@ -67,11 +67,11 @@ func (f Facts) load() (all []adminapi.Problem) {
 	return all
 }
 
-func (f Facts) lagging() (all []adminapi.Problem) {
+func (f Facts) lagging() (all []adminwire.Problem) {
 	for _, peer := range f.Status.Peers {
 		if behind := f.Others[peer.Name].Behind; behind > farBehind {
-			all = append(all, adminapi.Problem{
-				ID: adminapi.PeerID(peer.Name, "lag"), Patience: busyTime,
+			all = append(all, adminwire.Problem{
+				ID: adminwire.PeerID(peer.Name, "lag"), Patience: busyTime,
 				What: fmt.Sprintf("peer %s is %d log entries behind %s", peer.Name, behind, f.Status.Peer),
 				Do:   "if this lasts, check it for a slow disk or network link",
 			})

@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
@@ -68,7 +68,7 @@ func (c comparison) overdue(of owner) string {
 }
 
 // stuck is the problem of the first of the pods that does not get on.
-func (c comparison) stuck(pods []*corev1.Pod) (adminapi.Problem, bool) {
+func (c comparison) stuck(pods []*corev1.Pod) (adminwire.Problem, bool) {
 	for _, pod := range pods {
 		if p, is := c.cordonedOff(pod); is {
 			return p, true
@@ -85,12 +85,12 @@ func (c comparison) stuck(pods []*corev1.Pod) (adminapi.Problem, bool) {
 			}
 			p.What = c.aliases().Quoted(pod.Namespace, p.What)
 			if p.Patience = patience; o.reason == health.Exited { // its workload makes another
-				p.Cure = adminapi.Cure{Action: adminapi.CureDelete, Label: label, Object: objectOf("Pod", pod)}
+				p.Cure = adminwire.Cure{Action: adminwire.CureDelete, Label: label, Object: objectOf("Pod", pod)}
 			}
 			return p, true
 		}
 	}
-	return adminapi.Problem{}, false
+	return adminwire.Problem{}, false
 }
 
 // volumeAway is a volume of a pod whose files are on a peer that does not answer, or was removed; nil: it has none.
@@ -111,21 +111,21 @@ func (c comparison) volumeAway(pod *corev1.Pod) *corev1.PersistentVolume {
 }
 
 // cordonedOff is the problem of a pod that has no node, because that of its local volume is cordoned, as after a drain.
-func (c comparison) cordonedOff(pod *corev1.Pod) (adminapi.Problem, bool) {
+func (c comparison) cordonedOff(pod *corev1.Pod) (adminwire.Problem, bool) {
 	if pod.Spec.NodeName != "" {
-		return adminapi.Problem{}, false
+		return adminwire.Problem{}, false
 	}
 	pv := drain.LocalVolumeOf(pod, c.Volumes)
 	cordoned := func(n *corev1.Node) bool { return n.Name == volume.Home(pv) && n.Spec.Unschedulable && c.Alive(n.Name) }
 	if pv == nil || !slices.ContainsFunc(c.Nodes, cordoned) {
-		return adminapi.Problem{}, false
+		return adminwire.Problem{}, false
 	}
 	home := volume.Home(pv)
-	return adminapi.Problem{
+	return adminwire.Problem{
 		What: fmt.Sprintf("%s: its %s is local to %s, which is cordoned", c.called(pod),
 			c.claimCalled(pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name), home),
 		Do: "to let " + home + " run pods again: `rookery uncordon " + home + "`", Patience: settleTime,
-		Cure: adminapi.Cure{Action: adminapi.CureUncordon, Label: "Uncordon " + home, Object: adminapi.Object{Kind: "Peer", Name: home}},
+		Cure: adminwire.Cure{Action: adminwire.CureUncordon, Label: "Uncordon " + home, Object: adminwire.Object{Kind: "Peer", Name: home}},
 	}, true
 }
 

@@ -15,7 +15,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/deviceclaims"
@@ -40,14 +40,14 @@ func Exposed(pods []*corev1.Pod) (all []*corev1.Pod) {
 
 // survival tries the loss of each machine, and names the workloads of which no pod would run afterwards. That is only a
 // remark if the workload says itself that it belongs there. Volumes that lack a copy are named by package survey.
-func (c comparison) survival(sets []workload) (all []adminapi.Problem) {
+func (c comparison) survival(sets []workload) (all []adminwire.Problem) {
 	if len(c.Nodes) < 2 {
 		return nil // one remark says it of everything
 	}
 	for of, pods := range c.podsOf {
 		if pod := pods[0]; of.kind == "pod" && pod.Status.Phase == corev1.PodRunning && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways {
-			all = append(all, c.about("pod", pod, adminapi.Problem{
-				ID: "survival", Severity: adminapi.Remark, What: "would not survive the loss of " + pod.Spec.NodeName + ": nothing would create it again",
+			all = append(all, c.about("pod", pod, adminwire.Problem{
+				ID: "survival", Severity: adminwire.Remark, What: "would not survive the loss of " + pod.Spec.NodeName + ": nothing would create it again",
 				Do: "unless that is intended, run it as a Deployment", LostWith: pod.Spec.NodeName,
 			}))
 		}
@@ -65,12 +65,12 @@ func (c comparison) survival(sets []workload) (all []adminapi.Problem) {
 		if without[home] == nil {
 			without[home], lostHooks[home] = site.Without(home), c.webhooksLostWith(home, sets)
 		}
-		p := adminapi.Problem{ID: "survival", Early: adminapi.Remark, Patience: rebootTime, LostWith: home}
+		p := adminwire.Problem{ID: "survival", Early: adminwire.Remark, Patience: rebootTime, LostWith: home}
 		if tie := c.tie(pod, sets[i]); tie != "" {
-			p.Severity, p.What = adminapi.Remark, tie
+			p.Severity, p.What = adminwire.Remark, tie
 			p.Do = "unless that is intended, remove what ties it to " + home + "; its data needs the storage class replicated"
 		} else if device := c.soleDevice(pod); device != "" {
-			p.Severity, p.What = adminapi.Remark, "no other machine has the device "+device
+			p.Severity, p.What = adminwire.Remark, "no other machine has the device "+device
 			p.Do = "plug a spare into another machine, or move the device there when " + home + " fails"
 		} else if h := c.judgeOf(pod, lostHooks[home]); h != nil {
 			p.What = fmt.Sprintf("the webhook %s of %s %s would stay down, and new pods be refused", h.Name, h.kind, h.config.GetName())

@@ -10,26 +10,26 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/confinement"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
 // unconfined names the people who are not administrators, and can become root from a namespace. That is a warning, unless
 // an administrator has chosen a Pod Security level for the namespace.
-func (c comparison) unconfined() (all []adminapi.Problem) {
+func (c comparison) unconfined() (all []adminwire.Problem) {
 	for _, ns := range c.Namespaces {
 		people, reasons := c.rootsIn(ns)
 		if len(people) == 0 {
 			continue
 		}
-		p := adminapi.Problem{
-			ID: "unconfined", Severity: adminapi.Remark,
+		p := adminwire.Problem{
+			ID: "unconfined", Severity: adminwire.Remark,
 			What: fmt.Sprintf("lets %s become root on every machine: %s", joined(people, "and"), strings.Join(reasons, "; ")),
 			Do:   fmt.Sprintf("if that is not meant, remove the cause, or their roles: `rookery -n %s get rolebindings,clusterrolebindings -o wide`", ns.Name),
 		}
 		if ns.Labels[podoptions.EnforceLabel] == "" {
-			p.Severity = adminapi.Warning
+			p.Severity = adminwire.Warning
 			p.Do += fmt.Sprintf("; or accept it: `rookery label namespace %s %s=privileged`", ns.Name, podoptions.EnforceLabel)
 		}
 		all = append(all, c.about("Namespace", ns, p))

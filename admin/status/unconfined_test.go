@@ -6,7 +6,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 func TestUnconfinedUsersAreNamed(t *testing.T) {
@@ -40,7 +40,7 @@ rbac:
 			t.Errorf("%+v: named although no pod needs the machine", c)
 		}
 		if (len(found) == 0) != (c.says == "") || len(found) > 0 &&
-			(!strings.Contains(found[0].What+found[0].Do, c.says) || (found[0].Severity == adminapi.Warning) != c.warns) {
+			(!strings.Contains(found[0].What+found[0].Do, c.says) || (found[0].Severity == adminwire.Warning) != c.warns) {
 			t.Errorf("%+v: %+v", c, found)
 		}
 	}

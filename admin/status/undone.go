@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/control/rollout"
 )
@@ -15,10 +15,10 @@ import (
 const undoneNews = 24 * time.Hour
 
 // undone are the updates that were taken back without being asked for, and what became of their data.
-func (c comparison) undone() (all []adminapi.Problem) {
+func (c comparison) undone() (all []adminwire.Problem) {
 	for _, set := range c.StatefulSets {
 		if why := rollout.StatefulTakenBack(set); why != "" && set.DeletionTimestamp == nil {
-			all = append(all, c.about("StatefulSet", set, adminapi.Problem{
+			all = append(all, c.about("StatefulSet", set, adminwire.Problem{
 				ID: "undone", What: reasoned("was rolled back", why),
 				Do: fmt.Sprintf("apply a version that works, or stay with the old one: "+
 					"`rookery -n %s annotate statefulset %s %s-`",
@@ -47,12 +47,12 @@ func (c comparison) isLast(cp *checkpoint.Checkpoint) bool {
 	})
 }
 
-func (c comparison) undoOf(cp *checkpoint.Checkpoint) adminapi.Problem {
+func (c comparison) undoOf(cp *checkpoint.Checkpoint) adminwire.Problem {
 	undone, taken := cp.Status.Outcome.Undone, cp.Status.TakenAt.UTC().Format(time.RFC3339)
 	switch automatic := cp.Spec.Undo != nil && cp.Spec.Undo.Reason != "" && undone != nil && !cp.Undoing(); {
 	case automatic && undone.Refused != "" && cp.Undecided():
-		return adminapi.Problem{
-			Severity: adminapi.Critical,
+		return adminwire.Problem{
+			Severity: adminwire.Critical,
 			What:     reasoned("cannot be restored, so its failed update is not undone", undone.Refused),
 			Do: "check its volumes with `rookery volumes`; the restore is retried. " +
 				"`rookery rollout undo` rolls back without the data",
@@ -62,18 +62,18 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) adminapi.Problem {
 		if part := cp.Status.Restore.Part; part != nil {
 			claims = "claim " + c.claimsOf(cp, part.Claims...) + " has"
 		}
-		p := adminapi.Problem{
+		p := adminwire.Problem{
 			What: reasoned("was restored, and "+claims+" the data of "+taken+" again, because the update failed",
 				cp.Spec.Undo.Reason, strings.Join(slices.Concat(undone.Left, c.losses(cp)), "; ")),
-			Do: "correct the new version; what it wrote is in `rookery volumes kept`. " + dismissal(cp), See: adminapi.SeeKept,
+			Do: "correct the new version; what it wrote is in `rookery volumes kept`. " + dismissal(cp), See: adminwire.SeeKept,
 		}
 		if c.Now.Sub(undone.At.Time) > undoneNews && len(undone.Left) == 0 {
-			p.Severity = adminapi.Remark
+			p.Severity = adminwire.Remark
 		}
 		return p
 	case automatic && undone.Refused == "" && cp.Status.Outcome.Started && cp.Status.Restore != nil &&
 		cp.Status.Restore.ID == cp.Spec.Undo.ID:
-		return adminapi.Problem{
+		return adminwire.Problem{
 			What: reasoned("could not be restored, so the old version has the data that the failed one left",
 				cp.Status.Restore.Refused),
 			Do: "check the application, and restore its claims from a backup if need be. " +
@@ -83,16 +83,16 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) adminapi.Problem {
 	if w := c.rolledBack(cp); w.Name != "" && cp.Status.Phase == checkpoint.Taken && cp.Status.Outcome.Started &&
 		len(c.byHand(cp)) == 0 {
 		name := strings.ToLower(w.Kind) + "/" + w.Name
-		return adminapi.Problem{
-			Severity: adminapi.Remark,
+		return adminwire.Problem{
+			Severity: adminwire.Remark,
 			What: "has the data of " + taken + ", from before the failed update of " + name +
 				", which was rolled back without it",
 			Do: fmt.Sprintf("%s; `rookery -n %s rollout undo --with-data %s` does so for all claims of the update",
 				c.wayBack(cp), cp.Namespace, name),
-			Cure: adminapi.Cure{Action: adminapi.CureUndoData, Label: "Undo with data", Object: w},
+			Cure: adminwire.Cure{Action: adminwire.CureUndoData, Label: "Undo with data", Object: w},
 		}
 	}
-	return adminapi.Problem{}
+	return adminwire.Problem{}
 }
 
 // losses are what a restore has cost beside the writes of the failed version.
@@ -110,7 +110,7 @@ func (c comparison) losses(cp *checkpoint.Checkpoint) (all []string) {
 }
 
 // rolledBack names a workload of a Checkpoint that was rolled back automatically; zero: none was.
-func (c comparison) rolledBack(cp *checkpoint.Checkpoint) adminapi.Object {
+func (c comparison) rolledBack(cp *checkpoint.Checkpoint) adminwire.Object {
 	for _, d := range c.Deployments {
 		if _, has := cp.Workload("Deployment", d.Name); has && d.Namespace == cp.Namespace && rollout.TakenBack(d.Status) != "" {
 			return objectOf("Deployment", d)
@@ -121,5 +121,5 @@ func (c comparison) rolledBack(cp *checkpoint.Checkpoint) adminapi.Object {
 			return objectOf("StatefulSet", s)
 		}
 	}
-	return adminapi.Object{}
+	return adminwire.Object{}
 }

@@ -7,7 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 )
 
@@ -37,7 +37,7 @@ func TestUndone(t *testing.T) {
 		if tt.want == "" && len(all) == 0 {
 			continue
 		}
-		if len(all) != 1 || tt.want == "" || !strings.Contains(all[0].What, tt.want) || (all[0].Severity == adminapi.Remark) != tt.remark {
+		if len(all) != 1 || tt.want == "" || !strings.Contains(all[0].What, tt.want) || (all[0].Severity == adminwire.Remark) != tt.remark {
 			t.Errorf("%s: %+v", tt.name, all)
 		}
 	}

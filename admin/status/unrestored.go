@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/delivery"
 	"github.com/rundigitalplatform/rookery/apps/delivery/plan"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
@@ -20,22 +20,22 @@ import (
 
 // unrestored offers the data that has not gone back with a failed update, where neither its Source nor
 // [comparison.undoOf] does: after a revert, or beside data that has gone back.
-func (c comparison) unrestored(cp *checkpoint.Checkpoint) adminapi.Problem {
+func (c comparison) unrestored(cp *checkpoint.Checkpoint) adminwire.Problem {
 	if cp.Spec.Armed || !cp.Restorable() || c.Now.Sub(cp.Status.TakenAt.Time) > undoneNews || len(c.byHand(cp)) > 0 ||
 		!c.givenUp(cp) {
-		return adminapi.Problem{}
+		return adminwire.Problem{}
 	}
 	ref := delivery.Checkpoint(cp.Ref())
-	if cp.LeaderUndoes() && c.isLast(cp) && c.undoOf(cp).Cure.Action == adminapi.CureUndoData ||
+	if cp.LeaderUndoes() && c.isLast(cp) && c.undoOf(cp).Cure.Action == adminwire.CureUndoData ||
 		slices.ContainsFunc(c.Sources, func(s *delivery.Source) bool {
 			good := func(r *delivery.Revision) bool { return r != nil && slices.Contains(r.Checkpoints, ref) }
 			rejected := s.Status.Rejected
 			return good(s.Status.Current) || good(s.Status.Previous) || rejected != nil && slices.Contains(rejected.Checkpoints, ref)
 		}) {
-		return adminapi.Problem{}
+		return adminwire.Problem{}
 	}
-	return adminapi.Problem{
-		ID: "left", Severity: adminapi.Remark, Do: c.wayBack(cp),
+	return adminwire.Problem{
+		ID: "left", Severity: adminwire.Remark, Do: c.wayBack(cp),
 		What: fmt.Sprintf("has claim %s as of %s, before an update that did not succeed; that data was not restored",
 			c.claimsOf(cp, cp.Select(checkpoint.Request{}).Claims...), cp.Status.TakenAt.UTC().Format(time.RFC3339)),
 	}
@@ -87,7 +87,7 @@ func (c comparison) wayBack(cp *checkpoint.Checkpoint) string {
 }
 
 // danglingLinks are the workloads whose [checkpoint.LinkAnnotation] names one that does not exist.
-func (c comparison) danglingLinks() (all []adminapi.Problem) {
+func (c comparison) danglingLinks() (all []adminwire.Problem) {
 	check := func(kind string, o metav1.Object, template corev1.PodTemplateSpec) {
 		for _, name := range checkpoint.Links(template.Annotations) {
 			is := func(other metav1.Object) bool {
@@ -97,8 +97,8 @@ func (c comparison) danglingLinks() (all []adminapi.Problem) {
 				slices.ContainsFunc(c.StatefulSets, func(s *appsv1.StatefulSet) bool { return is(s) }) {
 				continue
 			}
-			all = append(all, c.about(kind, o, adminapi.Problem{
-				ID: "undo-with", Early: adminapi.Hidden, Patience: settleTime,
+			all = append(all, c.about(kind, o, adminwire.Problem{
+				ID: "undo-with", Early: adminwire.Hidden, Patience: settleTime,
 				What: fmt.Sprintf("has %q in %s, which is no Deployment or StatefulSet of its namespace", name, checkpoint.LinkAnnotation),
 				Do:   fmt.Sprintf("name one that `rookery -n %s get deployments,statefulsets` lists", o.GetNamespace()),
 			}))

@@ -13,7 +13,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // webhook is an admission webhook that fails closed, and whose server is in the cluster.
@@ -131,7 +131,7 @@ func (c comparison) webhooksLostWith(peer string, sets []workload) []webhook {
 
 // webhooks names those that refuse everything for lack of a server, and remarks on those that would hold up a failover.
 // If one would do so for good, [comparison.survival] names the workloads.
-func (c comparison) webhooks() (all []adminapi.Problem) {
+func (c comparison) webhooks() (all []adminwire.Problem) {
 	for _, h := range c.hooks {
 		switch {
 		case len(h.peers) == 0:
@@ -139,15 +139,15 @@ func (c comparison) webhooks() (all []adminapi.Problem) {
 			if s := h.ClientConfig.Service; s != nil {
 				server = "the Service " + s.Namespace + "/" + s.Name + " has no ready pod"
 			}
-			all = append(all, c.about(h.kind, h.config, adminapi.Problem{
-				ID: h.Name, Early: adminapi.Remark, Patience: settleTime,
+			all = append(all, c.about(h.kind, h.config, adminwire.Problem{
+				ID: h.Name, Early: adminwire.Remark, Patience: settleTime,
 				What: fmt.Sprintf("refuses every write that its webhook %s matches: %s", h.Name, server),
 				Do: "start the webhook's server. If its own pod is refused, or it is not needed: " +
 					command("delete "+strings.ToLower(h.kind), h.config),
 			}))
 		case len(h.peers) == 1 && len(c.Nodes) > 1 && slices.ContainsFunc(h.Rules, matchesNewPods):
-			all = append(all, c.about(h.kind, h.config, adminapi.Problem{
-				ID: h.Name + "/single", Severity: adminapi.Remark, Do: webhookAdvice,
+			all = append(all, c.about(h.kind, h.config, adminwire.Problem{
+				ID: h.Name + "/single", Severity: adminwire.Remark, Do: webhookAdvice,
 				What: fmt.Sprintf("would hold up a failover: its webhook %s runs only on %s, "+
 					"and new pods are refused while it is down", h.Name, h.peers[0]),
 			}))

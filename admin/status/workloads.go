@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/workloads"
@@ -68,14 +68,14 @@ func viewed[T metav1.Object](objects []T) (all []workload) {
 	return all
 }
 
-func (c comparison) workloads(sets []workload) (all []adminapi.Problem) {
+func (c comparison) workloads(sets []workload) (all []adminwire.Problem) {
 	for _, w := range sets {
 		if p, is := c.compare(w); is {
-			if p.Cure.Action != adminapi.CureUncordon { // then no update is to blame
+			if p.Cure.Action != adminwire.CureUncordon { // then no update is to blame
 				p.Cure = cmp.Or(c.updateCure(w), p.Cure)
 			}
 			p = c.about(w.Kind, w.Object, c.surgeAdvice(w, p))
-			if p.Cure.Action == adminapi.CureUndo {
+			if p.Cure.Action == adminwire.CureUndo {
 				p.Do += c.undoAdvice(w)
 			}
 			all = append(all, p)
@@ -85,7 +85,7 @@ func (c comparison) workloads(sets []workload) (all []adminapi.Problem) {
 }
 
 // compare says how a workload differs from what it declares, with the best reason that is known.
-func (c comparison) compare(w workload) (p adminapi.Problem, is bool) {
+func (c comparison) compare(w workload) (p adminwire.Problem, is bool) {
 	pods := c.podsOf[w.owner()]
 	if w.Kind == "DaemonSet" { // its pod on a dead peer is that peer's problem
 		living := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName) })
@@ -113,43 +113,43 @@ func (c comparison) compare(w workload) (p adminapi.Problem, is bool) {
 	case stuck:
 		p.What = reasoned(count, p.What)
 	case node != "" && w.Wanted > 0 && !slices.ContainsFunc(c.Nodes, func(n *corev1.Node) bool { return n.Name == node }):
-		p = adminapi.Problem{What: reasoned(count, "its nodeName is "+node+", and there is no such Node"), Patience: settleTime}
+		p = adminwire.Problem{What: reasoned(count, "its nodeName is "+node+", and there is no such Node"), Patience: settleTime}
 	case ended != "":
-		p = adminapi.Problem{What: reasoned("has "+units+" that keep failing", ended)}
+		p = adminwire.Problem{What: reasoned("has "+units+" that keep failing", ended)}
 	case w.Kind == "DaemonSet" && w.Wanted == 0 && w.Object.(*appsv1.DaemonSet).Status.ObservedGeneration > 0:
-		return adminapi.Problem{Severity: adminapi.Remark, What: "runs on no machine"}, true
+		return adminwire.Problem{Severity: adminwire.Remark, What: "runs on no machine"}, true
 	case w.Refused != "":
-		p = adminapi.Problem{What: reasoned(count, w.Refused), Patience: settleTime}
+		p = adminwire.Problem{What: reasoned(count, w.Refused), Patience: settleTime}
 	case w.Failure != "":
-		p = adminapi.Problem{What: reasoned(count+", and is not updated", w.Failure, c.initialising(pods), c.awaiting(pods...)), Do: retryCure(w.Object)}
+		p = adminwire.Problem{What: reasoned(count+", and is not updated", w.Failure, c.initialising(pods), c.awaiting(pods...)), Do: retryCure(w.Object)}
 	case !w.Observed:
-		p = adminapi.Problem{What: reasoned("was changed, but its "+rollout+" has not started",
-			c.warning(w.Object)), Early: adminapi.Hidden, Patience: settleTime}
+		p = adminwire.Problem{What: reasoned("was changed, but its "+rollout+" has not started",
+			c.warning(w.Object)), Early: adminwire.Hidden, Patience: settleTime}
 	case ready >= w.Wanted || w.updating() && ready > 0:
 		return p, false
 	case int(ready) == len(pods) && !c.terminating(w.owner()):
 		why := cmp.Or(c.warning(w.Object), c.overdue(w.owner()), "the missing "+units+" are not being created")
-		p = adminapi.Problem{What: reasoned(count, why), Patience: settleTime}
+		p = adminwire.Problem{What: reasoned(count, why), Patience: settleTime}
 		// StatefulSets and DaemonSets have no condition for a pod that is refused.
 		if !slices.ContainsFunc(c.events(w.Object), func(e corev1.Event) bool { return e.Reason == "FailedCreate" }) {
-			p.Early = adminapi.Hidden
+			p.Early = adminwire.Hidden
 		}
 	case c.awaiting(pods...) != "":
-		p = adminapi.Problem{What: reasoned(count, c.awaiting(pods...)), Early: adminapi.Remark, Patience: longTime}
+		p = adminwire.Problem{What: reasoned(count, c.awaiting(pods...)), Early: adminwire.Remark, Patience: longTime}
 	case c.initialising(pods) != "":
-		p = adminapi.Problem{What: reasoned(count, c.initialising(pods)), Early: adminapi.Remark, Patience: longTime}
+		p = adminwire.Problem{What: reasoned(count, c.initialising(pods)), Early: adminwire.Remark, Patience: longTime}
 	default:
-		p = adminapi.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "its "+units+" are slow to start or stop")),
-			Early: adminapi.Hidden, Patience: longTime}
+		p = adminwire.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "its "+units+" are slow to start or stop")),
+			Early: adminwire.Hidden, Patience: longTime}
 	}
 	if ready == 0 && w.Wanted > 0 && !c.restoring(w) {
-		p.Severity = adminapi.Critical
+		p.Severity = adminwire.Critical
 	}
 	return p, true
 }
 
 // lonePods are the problems of pods that no workload known here stands for.
-func (c comparison) lonePods() (all []adminapi.Problem) {
+func (c comparison) lonePods() (all []adminwire.Problem) {
 	known := []string{"Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "Job"}
 	for _, pod := range c.Pods {
 		of := ownerOf(pod)
@@ -157,10 +157,10 @@ func (c comparison) lonePods() (all []adminapi.Problem) {
 			continue
 		}
 		if pod.Status.Phase == corev1.PodFailed {
-			all = append(all, c.about("pod", pod, adminapi.Problem{
-				Severity: adminapi.Remark, What: reasoned("has failed", pod.Status.Reason, pod.Status.Message),
+			all = append(all, c.about("pod", pod, adminwire.Problem{
+				Severity: adminwire.Remark, What: reasoned("has failed", pod.Status.Reason, pod.Status.Message),
 				Do:   "read its log with " + command("logs", pod) + ", then delete it: " + command("delete pod", pod),
-				Cure: adminapi.Cure{Action: adminapi.CureDelete, Label: "Delete the pod"},
+				Cure: adminwire.Cure{Action: adminwire.CureDelete, Label: "Delete the pod"},
 			}))
 		} else if o, patience := c.trouble(pod); o.why != "" {
 			p := o.problem("is not healthy: ", pod)
@@ -172,19 +172,19 @@ func (c comparison) lonePods() (all []adminapi.Problem) {
 }
 
 // moves are the workloads of which a pod did not run where rebalancing put it.
-func (c comparison) moves(sets []workload) (all []adminapi.Problem) {
+func (c comparison) moves(sets []workload) (all []adminwire.Problem) {
 	state, err := rebalance.ReadState(c.Rebalancing)
 	if err != nil {
-		return []adminapi.Problem{{ID: "cluster/rebalance", What: "pods are not rebalanced: " + err.Error(), Do: "delete that ConfigMap"}}
+		return []adminwire.Problem{{ID: "cluster/rebalance", What: "pods are not rebalanced: " + err.Error(), Do: "delete that ConfigMap"}}
 	}
 	for _, failure := range state.Failures {
 		for _, w := range sets {
 			if w.GetNamespace() == failure.Namespace && strings.ToLower(w.Kind)+"/"+w.GetName() == failure.Workload {
-				all = append(all, c.about(w.Kind, w.Object, adminapi.Problem{
+				all = append(all, c.about(w.Kind, w.Object, adminwire.Problem{
 					ID: "rebalance", What: reasoned("could not be moved to "+failure.To, failure.Why),
 					Do: "check that the pod can run on " + failure.To + ", then run `rookery rebalance`, " +
 						"or wait an hour for the next try",
-					Cure: adminapi.Cure{Action: adminapi.CureRebalance, Label: "Rebalance"},
+					Cure: adminwire.Cure{Action: adminwire.CureRebalance, Label: "Rebalance"},
 				}))
 			}
 		}
@@ -192,12 +192,12 @@ func (c comparison) moves(sets []workload) (all []adminapi.Problem) {
 	return all
 }
 
-func (c comparison) autoscalers() (all []adminapi.Problem) {
+func (c comparison) autoscalers() (all []adminwire.Problem) {
 	for _, a := range c.Autoscalers {
 		for _, cond := range a.Status.Conditions {
 			if cond.Type != "ScalingLimited" && cond.Type != "ScaledToZero" && cond.Status == corev1.ConditionFalse && cond.Reason != "ScalingDisabled" {
-				all = append(all, c.about("HorizontalPodAutoscaler", a, adminapi.Problem{
-					What: reasoned("does not scale", cond.Message), Early: adminapi.Hidden, Patience: busyTime,
+				all = append(all, c.about("HorizontalPodAutoscaler", a, adminwire.Problem{
+					What: reasoned("does not scale", cond.Message), Early: adminwire.Hidden, Patience: busyTime,
 				}))
 				break
 			}

@@ -129,3 +129,24 @@ func namespacedKind(word string) string {
 	}
 	return ""
 }
+
+// The topics. The first three are of the problem's object.
+const (
+	SeeEvents  Topic = "events"
+	SeeLogs    Topic = "logs"
+	SeeImage   Topic = "image"
+	SeeKept    Topic = "kept" // the kept data of volumes
+	SeeBackups Topic = "backup"
+)
+
+// QuorumID is the ID of the problem that there is no leader.
+const QuorumID = "cluster/quorum"
+
+// ReadLog is what to do about a problem of a peer if only its log says more.
+func ReadLog(peer string) string { return "read the log on " + peer + ": `journalctl -u rookery`" }
+
+// Away is the part of [PeerID] for a peer that does not answer.
+const Away = "away"
+
+// Unfit is the part of [PeerID] for a peer that cannot do its work.
+const Unfit = "unfit"

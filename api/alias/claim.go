@@ -17,12 +17,21 @@ import (
 	"github.com/rundigitalplatform/rookery/api/replica"
 )
 
-// What package compose writes on a claim, and documents.
 const (
-	KindLabel        = "compose.rookery.io/claim"
+	// KindLabel says what a claim of a Compose project stands for: one of the kinds below.
+	KindLabel = "compose.rookery.io/claim"
+	// SourceAnnotation has the claim's name in the Compose files: the name that Docker gives a named volume, SERVICE:PATH
+	// of an anonymous volume, or the path of a directory or file, relative to the project's directory.
 	SourceAnnotation = "compose.rookery.io/source"
+)
 
-	Named, Anonymous, Directory, File, Copy = "named", "anonymous", "directory", "file", "copy"
+// The values of [KindLabel].
+const (
+	Named     = "named"
+	Anonymous = "anonymous" // also for a VOLUME of the image
+	Directory = "directory" // for a bind mount such as ./data
+	File      = "file"      // for a bind mount such as ./app.db
+	Copy      = "copy"      // for one version of a directory that is only read; no service writes to it
 )
 
 // hashed matches the name of a claim that Compose has made up. Only that of a replica does not end in its hash.

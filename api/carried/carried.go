@@ -25,6 +25,7 @@ const (
 )
 
 // LabelsSecret is the only Secret that [SocketRole] may read. It has the secret values of a Compose project's labels.
+// Viewers can read a pod's annotations, so these only refer to the values.
 const LabelsSecret = "compose-labels"
 
 // IsSocketRole tells whether a ClusterRole is one of those of cmd/dockersocket.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/rundigitalplatform/rookery/api/compose/facts"
 )
 
 // Home says where a workload writes to an absolute path. Other peers may have a directory of that name, but not the
@@ -59,7 +61,7 @@ func (all Homes) Peers(path, workload string) (peers []string) {
 }
 
 // LocalData tells whether what is written to a peer's file at this path lasts, and is on that peer alone.
-func LocalData(path string, file HostFile) bool {
+func LocalData(path string, file facts.File) bool {
 	volatile := slices.ContainsFunc([]string{"/dev/", "/run/", "/var/run/"}, func(dir string) bool {
 		return strings.HasPrefix(path, dir) && !strings.HasPrefix(path, dir+"media/") // udisks mounts disks there
 	})

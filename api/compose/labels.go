@@ -6,11 +6,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/carried"
 )
 
-// LabelsSecret is the Secret with those values of a project's labels that have a secret variable. Viewers read a pod's
-// annotations, so these have a [LabelReference] instead. The role of docker.sock may read this one Secret.
-const LabelsSecret = carried.LabelsSecret
-
-const labelReferencePrefix = "secret:" + LabelsSecret + "/"
+const labelReferencePrefix = "secret:" + carried.LabelsSecret + "/"
 
 // LabelReference returns the text that stands for a key of [LabelsSecret]. version must change with the value, so that a
 // new value recreates the container.

@@ -95,10 +95,7 @@ type Site struct {
 }
 
 // HostPath is what the peers have under one path, by the name of the peer. A peer that has nothing there is left out.
-type HostPath map[string]HostFile
-
-// HostFile is what one peer has under a path.
-type HostFile = facts.File
+type HostPath map[string]facts.File
 
 // Image is the image that a service runs.
 type Image struct {

@@ -5,14 +5,9 @@ import (
 	"fmt"
 
 	"k8s.io/apimachinery/pkg/util/validation"
-
-	"github.com/rundigitalplatform/rookery/api/workloads"
 )
 
 const (
-	// SourceLabel has [Source.Owner]. It is on each object that a Source applies, also in a Helm release. Of a Compose
-	// project, only the ConfigMap compose-project has it.
-	SourceLabel = workloads.SourceLabel
 	// ReleaseAnnotation has the Helm release as part of which a Source has applied the object, as NAMESPACE/NAME. It is
 	// empty for a plain manifest.
 	ReleaseAnnotation = "delivery.rookery.io/release"

@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// SealType is that of a seal in the table of mounts.
-	SealType = seal.Type
 	// SealVerb is the only argument with which rookery runs [SealAtBoot].
 	SealVerb = "seal-folders"
 )

@@ -14,7 +14,8 @@ import (
 // object. Whoever writes templates leaves it as it is.
 const ImageDigestsAnnotation = "rookery.io/image-digests"
 
-// SourceLabel names the Source that applies a workload.
+// SourceLabel names the Source that applies an object, also in a Helm release. Of a Compose project, only the
+// ConfigMap compose-project has it.
 const SourceLabel = "delivery.rookery.io/source"
 
 // Of is the kind and name of a pod's Deployment, else of its controller, else "Pod" and its own name. A Deployment

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
@@ -185,10 +186,10 @@ func (c *instance) mountOf(volume v1.Volume, claims []v1.PersistentVolumeClaim) 
 	}
 	point := container.MountPoint{Type: mount.TypeVolume, Name: volume.PersistentVolumeClaim.ClaimName, Driver: "local"}
 	if i := slices.IndexFunc(claims, func(claim v1.PersistentVolumeClaim) bool { return claim.Name == point.Name }); i >= 0 {
-		switch source := claims[i].Annotations[compose.SourceAnnotation]; claims[i].Labels[compose.ClaimLabel] {
-		case compose.NamedClaim:
+		switch source := claims[i].Annotations[alias.SourceAnnotation]; claims[i].Labels[alias.KindLabel] {
+		case alias.Named:
 			point.Name = source
-		case compose.DirectoryClaim, compose.FileClaim, compose.CopyClaim:
+		case alias.Directory, alias.File, alias.Copy:
 			if !path.IsAbs(source) {
 				source = path.Join(c.Labels[labelPrefix+"project.working_dir"], source)
 			}

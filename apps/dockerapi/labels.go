@@ -6,6 +6,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/api/compose"
 )
 
@@ -22,7 +23,7 @@ func (c Caller) revealLabels(ctx context.Context, all []*instance) error {
 			namespace := one.pod.Namespace
 			if secrets[namespace] == nil {
 				secrets[namespace] = &v1.Secret{}
-				err := c.call(ctx, http.MethodGet, "/api/v1/namespaces/"+namespace+"/secrets/"+compose.LabelsSecret, nil, secrets[namespace])
+				err := c.call(ctx, http.MethodGet, "/api/v1/namespaces/"+namespace+"/secrets/"+carried.LabelsSecret, nil, secrets[namespace])
 				if err != nil && codeOf(err) != http.StatusNotFound && codeOf(err) != http.StatusForbidden {
 					return err
 				}

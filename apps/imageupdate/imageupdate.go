@@ -20,7 +20,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/api/compose/facts"
-	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/internal/window"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
@@ -28,8 +27,6 @@ import (
 const (
 	// Annotation of a Deployment, StatefulSet or DaemonSet asks for newer images: "always", or in a window.
 	Annotation = "rookery.io/image-updates"
-	// DigestsAnnotation is what an update changes.
-	DigestsAnnotation = workloads.ImageDigestsAnnotation
 )
 
 // CheckAnnotation says what is wrong with the value of [Annotation]. It is nil for other keys.

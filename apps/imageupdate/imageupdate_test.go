@@ -18,6 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/compose/facts"
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -44,7 +45,7 @@ func index(version string) string { return "sha256:" + strings.Repeat("a", 63) +
 func newWorld(t *testing.T, policy string) *world {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
 		Namespace: "shop", Name: "web", UID: "1", Annotations: map[string]string{Annotation: policy},
-		Labels: map[string]string{delivery.SourceLabel: "shop.site"},
+		Labels: map[string]string{workloads.SourceLabel: "shop.site"},
 	}}
 	d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "c", Image: ref}}
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 )
 
 // fieldManager owns the annotation, so that server-side apply by anybody else leaves it alone.
@@ -73,7 +74,7 @@ func setPins(ctx context.Context, client kubernetes.Interface, w workload, was *
 	type fields = map[string]any
 	patch, err := json.Marshal(fields{
 		"metadata": fields{"resourceVersion": was.ResourceVersion},
-		"spec":     fields{"template": fields{"metadata": fields{"annotations": fields{DigestsAnnotation: all.String()}}}},
+		"spec":     fields{"template": fields{"metadata": fields{"annotations": fields{workloads.ImageDigestsAnnotation: all.String()}}}},
 	})
 	if err != nil {
 		return err
@@ -107,11 +108,11 @@ func pullSecrets(ctx context.Context, client kubernetes.Interface, pod *corev1.P
 
 // heldBySource says why the Source of a workload lets nothing change now; empty if it does, or there is none.
 func heldBySource(ctx context.Context, clients Clients, o *object) (string, error) {
-	owner := o.Labels[delivery.SourceLabel]
+	owner := o.Labels[workloads.SourceLabel]
 	if owner == "" && o.Labels[compose.ProjectLabel] != "" {
 		project, err := clients.Typed.CoreV1().ConfigMaps(o.Namespace).Get(ctx, "compose-project", metav1.GetOptions{})
 		if err == nil {
-			owner = project.Labels[delivery.SourceLabel]
+			owner = project.Labels[workloads.SourceLabel]
 		} else if !apierrors.IsNotFound(err) {
 			return "", err
 		}

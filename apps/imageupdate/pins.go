@@ -21,7 +21,7 @@ type pins map[string]string
 // pinsOf reads [DigestsAnnotation]. What is malformed counts as absent: the tag then says which image it is.
 func pinsOf(annotations map[string]string) pins {
 	all := pins{}
-	text, ok := annotations[DigestsAnnotation]
+	text, ok := annotations[workloads.ImageDigestsAnnotation]
 	if !ok || json.Unmarshal([]byte(text), &all) != nil || all == nil {
 		return pins{}
 	}
@@ -85,7 +85,7 @@ func (u *Updater) Pin(ctx context.Context, pod *metav1.ObjectMeta) (map[string]s
 		}
 		if digest := e.fallback(object, revisionOf(pod)); digest != "" {
 			all[e.Ref] = digest
-			metav1.SetMetaDataAnnotation(pod, DigestsAnnotation, all.String())
+			metav1.SetMetaDataAnnotation(pod, workloads.ImageDigestsAnnotation, all.String())
 		}
 	}
 	images := map[string]string{}

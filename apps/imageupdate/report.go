@@ -5,16 +5,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // Newer lists the images whose tag has moved, for `rookery image list`.
-func (u *Updater) Newer() (all []adminapi.NewerImage, err error) {
+func (u *Updater) Newer() (all []adminwire.NewerImage, err error) {
 	entries, err := read(u.cfg.Store)
 	for _, e := range entries {
 		if e.Newer != "" {
-			all = append(all, adminapi.NewerImage{
-				ImageUse: adminapi.ImageUse{Workload: e.String(), Ref: e.Ref}, Digest: e.Newer, Waits: e.Waits,
+			all = append(all, adminwire.NewerImage{
+				ImageUse: adminwire.ImageUse{Workload: e.String(), Ref: e.Ref}, Digest: e.Newer, Waits: e.Waits,
 			})
 		}
 	}
@@ -22,7 +22,7 @@ func (u *Updater) Newer() (all []adminapi.NewerImage, err error) {
 }
 
 // Problems are those of the whole site, and so only the leader has any.
-func (u *Updater) Problems() []adminapi.Problem {
+func (u *Updater) Problems() []adminwire.Problem {
 	if !u.leading.Load() {
 		return nil
 	}
@@ -30,11 +30,11 @@ func (u *Updater) Problems() []adminapi.Problem {
 	return problems(entries)
 }
 
-func problems(entries []entry) (all []adminapi.Problem) {
+func problems(entries []entry) (all []adminwire.Problem) {
 	var refs []string
 	for _, e := range entries {
-		p := adminapi.Problem{
-			ID: strings.ToLower(e.Kind) + "/" + e.Namespace + "/" + e.Name + "/image-updates", Severity: adminapi.Remark,
+		p := adminwire.Problem{
+			ID: strings.ToLower(e.Kind) + "/" + e.Namespace + "/" + e.Name + "/image-updates", Severity: adminwire.Remark,
 			What: fmt.Sprintf("%s %s/%s does not run the newer %s: %s", e.Kind, e.Namespace, e.Name, tagged(e.Ref), e.Waits),
 			Do:   "see `rookery image list`",
 		}
@@ -48,10 +48,10 @@ func problems(entries []entry) (all []adminapi.Problem) {
 			p.What = fmt.Sprintf("%s %s/%s cannot get a newer %s: %s", e.Kind, e.Namespace, e.Name, tagged(e.Ref), e.Waits)
 			p.Do = "check its image's registry, the uplink and its imagePullSecrets, or remove its annotation " + Annotation
 		case e.Stuck:
-			p.Severity, p.Do = adminapi.Warning, fmt.Sprintf("check the image with `rookery image list`, or turn its updates off: "+
+			p.Severity, p.Do = adminwire.Warning, fmt.Sprintf("check the image with `rookery image list`, or turn its updates off: "+
 				"`rookery -n %s annotate %s %s %s-`", e.Namespace, strings.ToLower(e.Kind), e.Name, Annotation)
 		}
-		if !slices.ContainsFunc(all, func(other adminapi.Problem) bool { return other.ID == p.ID }) {
+		if !slices.ContainsFunc(all, func(other adminwire.Problem) bool { return other.ID == p.ID }) {
 			all = append(all, p)
 		}
 	}
@@ -59,8 +59,8 @@ func problems(entries []entry) (all []adminapi.Problem) {
 		refs = append(refs[:3], fmt.Sprintf("%d more", more))
 	}
 	if len(refs) > 0 {
-		all = append(all, adminapi.Problem{
-			ID: "cluster/newer-images", Severity: adminapi.Remark, What: "there are newer images for " + strings.Join(refs, ", "),
+		all = append(all, adminwire.Problem{
+			ID: "cluster/newer-images", Severity: adminwire.Remark, What: "there are newer images for " + strings.Join(refs, ", "),
 			Do: "`rookery image list` names the workloads; to update one automatically, annotate it with " + Annotation,
 		})
 	}

@@ -60,7 +60,7 @@ func (g *guest) NetConn() net.Conn { return g.Conn }
 func (l *Lobby) Enter(conn net.Conn) net.Conn {
 	g := &guest{Conn: conn, lobby: l}
 	if a, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
-		g.from = Sender(a.AddrPort().Addr())
+		g.from = throttle.Sender(a.AddrPort().Addr())
 	}
 	l.mu.Lock()
 	barred := time.Since(l.barred[g.from]) < barTime
@@ -75,9 +75,6 @@ func (l *Lobby) Enter(conn net.Conn) net.Conn {
 	g.take(seat)
 	return g
 }
-
-// Sender is what counts as one machine: an address of IPv4, or a /64 of IPv6.
-func Sender(a netip.Addr) netip.Addr { return throttle.Sender(a) }
 
 // Listener has all connections of inner enter. Each may be closed at any time until [Admit].
 func (l *Lobby) Listener(inner net.Listener) net.Listener { return listener{inner, l} }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // interruptedCode is the exit code after Ctrl-C.
@@ -40,7 +41,7 @@ func execute(verb *cobra.Command, args []string) (exitCode int) {
 		fmt.Fprintln(os.Stderr, "rookery: interrupted")
 		return interruptedCode
 	case err.Error() != "":
-		fmt.Fprintln(os.Stderr, "rookery:", cli.Printable(err.Error()))
+		fmt.Fprintln(os.Stderr, "rookery:", printable.Line(err.Error()))
 	}
 	var coded interface{ ExitCode() int }
 	if errors.As(err, &coded) {

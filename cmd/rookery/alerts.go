@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/alert"
 	"github.com/rundigitalplatform/rookery/admin/alert/notify"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 const noAlerts = "no receiver is set. Write the settings as docs/guides/alerts.md shows, then: " +
@@ -74,7 +75,7 @@ func printAlerts(out io.Writer, s alert.Status) error {
 		if s.Sender != "" && s.Sender != s.Peer {
 			sender += ", which does not answer; this is what " + s.Peer + " knows"
 		}
-		fmt.Fprintf(out, "Site      %s\nSettings  %s\nSender    %s\n\n", cli.Printable(s.Site), cli.Printable(s.Source), cli.Printable(sender))
+		fmt.Fprintf(out, "Site      %s\nSettings  %s\nSender    %s\n\n", printable.Line(s.Site), printable.Line(s.Source), printable.Line(sender))
 		w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 		fmt.Fprintln(w, "RECEIVER\tKIND\tHOST\tTOLD\tWAITING\tLAST SENT\tLAST ERROR")
 		for _, o := range s.Receivers {
@@ -88,7 +89,7 @@ func printAlerts(out io.Writer, s alert.Status) error {
 		}
 	}
 	for _, p := range s.Problems {
-		fmt.Fprintf(out, "\n  ! %s\n    %s\n", cli.Printable(p.What), cli.Printable(p.Do))
+		fmt.Fprintf(out, "\n  ! %s\n    %s\n", printable.Line(p.What), printable.Line(p.Do))
 	}
 	return nil
 }
@@ -101,8 +102,8 @@ func printOutlet(w io.Writer, o alert.Outlet, told string) {
 			sent += " via " + o.Via
 		}
 	}
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", cli.Printable(cmp.Or(o.Name, "-")), cli.Printable(o.Kind), cli.Printable(o.Host),
-		cli.Printable(told), o.Waiting, cli.Printable(sent), cli.Printable(cmp.Or(o.Error, "-")))
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", printable.Line(cmp.Or(o.Name, "-")), printable.Line(o.Kind), printable.Line(o.Host),
+		printable.Line(told), o.Waiting, printable.Line(sent), printable.Line(cmp.Or(o.Error, "-")))
 }
 
 // printAlertResults returns an error unless there are results and all are good.
@@ -120,7 +121,7 @@ func printAlertResults(out io.Writer, results []alert.Result) error {
 			result = "FAILED: " + r.Error
 			failed++
 		}
-		fmt.Fprintln(out, cli.Printable(name+": "+result))
+		fmt.Fprintln(out, printable.Line(name+": "+result))
 	}
 	if failed > 0 {
 		return fmt.Errorf("%d of %d failed", failed, len(results))

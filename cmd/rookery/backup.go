@@ -10,9 +10,9 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/backup"
 	"github.com/rundigitalplatform/rookery/admin/backup/restore"
+	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/blobstore"
-	"github.com/rundigitalplatform/rookery/peer"
 )
 
 const (
@@ -48,8 +48,8 @@ func (c *backupConfig) flags(f *pflag.FlagSet) {
 	f.BoolVar(&c.ResticAppendOnly, "backup-restic-append-only", false, "never forget or prune in that repository")
 }
 
-func (c *backupConfig) backups() (peer.Backups, error) {
-	out := peer.Backups{To: c.To, Every: c.Every, Keep: c.Keep, Volumes: c.Volumes}
+func (c *backupConfig) backups() (schedule.Settings, error) {
+	out := schedule.Settings{To: c.To, Every: c.Every, Keep: c.Keep, Volumes: c.Volumes}
 	var err error
 	if out.Restic, err = c.restic(); err != nil || c.To == "" {
 		return out, err

@@ -14,9 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup/backuptest"
 	"github.com/rundigitalplatform/rookery/admin/backup/restore"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // runDataVerb runs a command, and returns its standard output.
@@ -35,15 +36,15 @@ func runDataVerb(t *testing.T, c *cobra.Command, args string) (string, error) {
 func serveVolumes(t *testing.T) *http.ServeMux {
 	mux := http.NewServeMux()
 	answer := func(path string, write func(w http.ResponseWriter, r *http.Request) error) {
-		mux.HandleFunc(adminapi.Prefix+path, func(w http.ResponseWriter, r *http.Request) {
+		mux.HandleFunc(adminwire.Prefix+path, func(w http.ResponseWriter, r *http.Request) {
 			if err := write(w, r); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	for path, value := range map[string]any{
-		"volumes": []adminapi.Volume{{Name: "pv-a", Claim: "shop/a", Bytes: 1 << 30}, {Name: "pv-b", Claim: "mail/b"}},
-		"kept":    adminapi.KeptData{Items: []adminapi.Kept{{ID: "kept-a", Claim: "shop/a"}, {ID: "kept-b", Claim: "mail/b"}}},
+		"volumes": []inventory.Volume{{Name: "pv-a", Claim: "shop/a", Bytes: 1 << 30}, {Name: "pv-b", Claim: "mail/b"}},
+		"kept":    inventory.KeptData{Items: []inventory.Kept{{ID: "kept-a", Claim: "shop/a"}, {ID: "kept-b", Claim: "mail/b"}}},
 	} {
 		answer(path, func(w http.ResponseWriter, _ *http.Request) error { return json.NewEncoder(w).Encode(value) })
 	}
@@ -90,8 +91,8 @@ func TestVolumesAreListedByNamespace(t *testing.T) {
 }
 
 func TestSaveWithoutFlags(t *testing.T) {
-	var keys *adminapi.BackupKeys
-	serveVolumes(t).HandleFunc(adminapi.Prefix+"backup-schedule/key", func(w http.ResponseWriter, _ *http.Request) {
+	var keys *adminwire.BackupKeys
+	serveVolumes(t).HandleFunc(adminwire.Prefix+"backup-schedule/key", func(w http.ResponseWriter, _ *http.Request) {
 		if keys == nil {
 			http.Error(w, "no schedule", http.StatusConflict)
 		} else if err := json.NewEncoder(w).Encode(keys); err != nil {
@@ -99,13 +100,13 @@ func TestSaveWithoutFlags(t *testing.T) {
 		}
 	})
 	for _, tt := range []struct {
-		keys  *adminapi.BackupKeys
+		keys  *adminwire.BackupKeys
 		files int
 		want  string
 	}{
 		{nil, 0, "give --key-file"},
-		{&adminapi.BackupKeys{Key: []byte("correct horse"), Unshown: true}, 0, "--show-key"},
-		{&adminapi.BackupKeys{Key: []byte("correct horse")}, 1, "Verified: claim mail/b"},
+		{&adminwire.BackupKeys{Key: []byte("correct horse"), Unshown: true}, 0, "--show-key"},
+		{&adminwire.BackupKeys{Key: []byte("correct horse")}, 1, "Verified: claim mail/b"},
 	} {
 		keys = tt.keys
 		dir := t.TempDir()
@@ -208,7 +209,7 @@ func TestMistakesWithArchives(t *testing.T) {
 }
 
 func TestDescribeNewerKept(t *testing.T) {
-	kept := adminapi.KeptData{Items: []adminapi.Kept{
+	kept := inventory.KeptData{Items: []inventory.Kept{
 		{ID: "new", Claim: "shop/data", Reason: "deleted", Since: time.Now().Add(-time.Hour), Left: 23 * time.Hour},
 	}}
 	want := `POSSIBLY NEWER DATA of claim shop/data is kept, for 23h more (deleted 1h ago). To get that instead of the backup's files:

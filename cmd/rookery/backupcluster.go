@@ -19,11 +19,11 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/backup/rebuild"
 	"github.com/rundigitalplatform/rookery/admin/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/admin/backup/restore"
+	"github.com/rundigitalplatform/rookery/admin/backup/take"
 	"github.com/rundigitalplatform/rookery/cluster/keyring"
-	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
-	"github.com/rundigitalplatform/rookery/peer"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // restoreCluster makes this machine the first peer of the cluster in a backup.
@@ -126,7 +126,7 @@ func restoreState(ctx context.Context, name string, b *backup.Backup, keys []key
 	if err := restoredFromIn(cfg.DataDir).note(b, ""); err != nil {
 		return err
 	}
-	if err := peer.Restore(cfg.DataDir, cfg.secretsKeys(), name, []netip.Addr{addr}, b, keys); err != nil {
+	if err := rebuild.Restore(cfg.DataDir, cfg.secretsKeys(), name, []netip.Addr{addr}, b, keys); err != nil {
 		return fmt.Errorf("restore the cluster: %w", err)
 	}
 	return nil
@@ -139,7 +139,7 @@ func revivedUsers(names []string) string {
 	}
 	return fmt.Sprintf("These users are back, with the passwords, roles and sessions that they had then: %s\n"+
 		"  Repeat each `rookery users remove`, `revoke` and `password` that came after the backup.\n",
-		cli.Printable(strings.Join(names, ", ")))
+		printable.Line(strings.Join(names, ", ")))
 }
 
 // describeRead says which key opened a backup that is restored, and what could not be checked.
@@ -155,7 +155,7 @@ func (o *restoreOptions) secretsKeys(b *backup.Backup) (keys []keyring.Key, err 
 	if keys, err = restore.ReadSecretsKeys(o.keysFrom); err != nil {
 		return nil, err
 	}
-	lacking, err := peer.LackingKeys(b, keys)
+	lacking, err := rebuild.LackingKeys(b, keys)
 	if err != nil || len(lacking) == 0 || o.withoutSecrets {
 		return keys, err
 	}
@@ -199,8 +199,8 @@ func fillVolumes(c *cobra.Command, o *restoreOptions, file restore.File, progres
 	if err != nil {
 		return err
 	}
-	all := slices.Contains(claims, peer.AllVolumes)
-	claims = slices.DeleteFunc(claims, func(claim string) bool { return claim == peer.AllVolumes })
+	all := slices.Contains(claims, take.AllVolumes)
+	claims = slices.DeleteFunc(claims, func(claim string) bool { return claim == take.AllVolumes })
 	const order = "--volumes is the last step for a lost cluster: first restore without it, and start rookery"
 	client, err := dialVolumes()
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup/restore"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // tellNewerKept says which claims of a restore have kept data that is newer than the backup, or that this cannot be
@@ -24,7 +24,7 @@ func tellNewerKept(ctx context.Context, client volumeClient, made time.Time, r r
 	fmt.Fprint(out, describeNewerKept(restore.NewerKept(kept, made, r, plan), r))
 }
 
-func describeNewerKept(kept adminapi.KeptData, r restore.Request) (text string) {
+func describeNewerKept(kept inventory.KeptData, r restore.Request) (text string) {
 	for _, k := range kept.Items {
 		until := "until it is discarded"
 		if k.Left >= 0 {

@@ -14,9 +14,9 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup"
 	"github.com/rundigitalplatform/rookery/admin/backup/save"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
@@ -65,7 +65,7 @@ func listBackups(ctx context.Context, args []string) (store string, all []listed
 	}
 	client, err := dial()
 	if err == nil {
-		err = peerhttp.At(client.Base, client.HTTP).Call(ctx, http.MethodGet, adminapi.Prefix+"backups", nil, &site)
+		err = peerhttp.At(client.Base, client.HTTP).Call(ctx, http.MethodGet, adminwire.Prefix+"backups", nil, &site)
 	}
 	switch slices.Reverse(site.Items); {
 	case site.Error != "":

@@ -13,12 +13,12 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup"
+	"github.com/rundigitalplatform/rookery/admin/backup/rebuild"
 	"github.com/rundigitalplatform/rookery/admin/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/admin/backup/wholesite"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
-	"github.com/rundigitalplatform/rookery/peer"
 )
 
 // describeRehearsal says what a rehearsal does not do.
@@ -62,7 +62,7 @@ func (o *restoreOptions) chooseRehearsal(c *cobra.Command, b *backup.Backup, out
 
 // canRestore is [peer.CanRestore], with the advice that suits a rehearsal.
 func canRestore(dir string) error {
-	isPeer := peer.CanRestore(dir)
+	isPeer := rebuild.CanRestore(dir)
 	if isPeer == nil {
 		return nil
 	}

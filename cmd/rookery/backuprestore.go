@@ -13,9 +13,9 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/backup"
 	"github.com/rundigitalplatform/rookery/admin/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/admin/backup/restore"
+	"github.com/rundigitalplatform/rookery/admin/backup/take"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
-	"github.com/rundigitalplatform/rookery/peer"
 )
 
 // restoreOptions are the argument and the flags of `backup restore`.
@@ -115,7 +115,7 @@ func (o *restoreOptions) validate() error {
 	switch {
 	case o.as != "" && o.claim == "":
 		return errors.New("--as is for --claim")
-	case part && slices.ContainsFunc(o.volumes, func(claim string) bool { return claim != peer.AllVolumes }):
+	case part && slices.ContainsFunc(o.volumes, func(claim string) bool { return claim != take.AllVolumes }):
 		return errors.New("--namespace and --claim restore the files of their claims: leave out --volumes; " +
 			"--claim NAMESPACE/NAME restores a single one")
 	case o.output.Structured() && (o.all || o.rehearse):
@@ -152,7 +152,7 @@ func (o *restoreOptions) flags(c *cobra.Command) {
 	f.StringVar(&o.name, "name", "", "this peer's name (default: that of the configuration, or the hostname)")
 	f.StringSliceVar(&o.volumes, "volumes", nil,
 		"fill the volumes of the restored cluster, which runs: all, or those of some claims (=[NAMESPACE/]NAME,…)")
-	f.Lookup("volumes").NoOptDefVal = peer.AllVolumes
+	f.Lookup("volumes").NoOptDefVal = take.AllVolumes
 	f.StringVarP(&o.namespace, "namespace", "n", "", "restore this namespace, with its volumes, into the running cluster")
 	f.StringVar(&o.claim, "claim", "", "restore this claim ([NAMESPACE/]NAME), with its files, into the running cluster")
 	f.StringVar(&o.as, "as", "", "with --claim: the name that it gets")

@@ -14,9 +14,11 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup"
 	"github.com/rundigitalplatform/rookery/admin/backup/save"
+	"github.com/rundigitalplatform/rookery/admin/backup/take"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
-	"github.com/rundigitalplatform/rookery/peer"
+	"github.com/rundigitalplatform/rookery/peer/volumes"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // saveOptions are the flags of `backup save`.
@@ -44,9 +46,9 @@ the key of 'rookery backup schedule', and is read back as by 'rookery backup ver
 	f.StringVar(&o.keyFile, "key-file", "", keyFileUsage+" (default: the schedule's key)")
 	f.StringVar(&o.secretsKeys, "secrets-keys", "auto", "accepted for the scripts of earlier versions")
 	f.Lookup("secrets-keys").Hidden = true
-	f.StringSliceVar(&o.volumes, "volumes", []string{peer.AllVolumes},
+	f.StringSliceVar(&o.volumes, "volumes", []string{take.AllVolumes},
 		"save the files of only these claims (=[NAMESPACE/]NAME,…), and no images")
-	f.Lookup("volumes").NoOptDefVal = peer.AllVolumes
+	f.Lookup("volumes").NoOptDefVal = take.AllVolumes
 	f.BoolVar(&o.restic, "restic", false,
 		"send what changed in the volumes to the site's restic repository, instead of putting their files into the backup")
 	f.Lookup("namespace").Usage = "save the volumes of only this namespace, and no images; objects are saved of all"
@@ -106,13 +108,13 @@ func (o *saveOptions) request(c *cobra.Command, target string) (r save.Request, 
 		return r, err
 	}
 	warnOfBorrowed(c, o.namespaces.Only())
-	r.Named, r.Images = claims, slices.Contains(claims, peer.AllVolumes) && o.namespaces.Only() == ""
-	r.Volumes = func(all []adminapi.Volume) ([]backup.Volume, error) {
-		all = slices.DeleteFunc(all, func(v adminapi.Volume) bool { return !hasClaim(o.namespaces, v.Claim) })
+	r.Named, r.Images = claims, slices.Contains(claims, take.AllVolumes) && o.namespaces.Only() == ""
+	r.Volumes = func(all []inventory.Volume) ([]backup.Volume, error) {
+		all = slices.DeleteFunc(all, func(v inventory.Volume) bool { return !hasClaim(o.namespaces, v.Claim) })
 		if len(all) == 0 && o.namespaces.Only() != "" {
 			return nil, fmt.Errorf("namespace %s has no volumes: `rookery volumes` lists them all", o.namespaces.Only())
 		}
-		return peer.VolumesOf(claims, all)
+		return take.VolumesOf(claims, volumes.ForBackup(all))
 	}
 	return r, nil
 }
@@ -137,7 +139,7 @@ func scheduleKey(ctx context.Context, client *adminapi.Client) (*backup.Key, err
 func volumesFlag(c *cobra.Command, values []string) ([]string, error) {
 	claims := slices.Clone(values)
 	for i, value := range values {
-		if value == peer.AllVolumes {
+		if value == take.AllVolumes {
 			continue
 		}
 		namespace, name, err := claimArgument(c, value)

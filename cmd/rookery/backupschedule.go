@@ -18,10 +18,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/internal/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // scheduleOptions are the flags of `backup schedule`.
@@ -80,7 +82,7 @@ func (o *scheduleOptions) run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	var s adminapi.BackupSchedule
+	var s adminwire.BackupSchedule
 	switch {
 	case o.showKey:
 		return showBackupKeys(c.Context(), client, c.OutOrStdout(), c.ErrOrStderr())
@@ -107,10 +109,10 @@ func given[T any](c *cobra.Command, flag string, value T) *T {
 	return &value
 }
 
-func (o *scheduleOptions) change(c *cobra.Command, args []string) (adminapi.BackupChange, error) {
+func (o *scheduleOptions) change(c *cobra.Command, args []string) (adminwire.BackupChange, error) {
 	key, badKey := readKeyFile(o.keyFile)
 	password, badPassword := readKeyFile(o.resticPasswordFile)
-	change := adminapi.BackupChange{
+	change := adminwire.BackupChange{
 		Every: given(c, "every", o.every), Keep: given(c, "keep", o.keep), Volumes: given(c, "volumes", o.volumes), Key: key,
 		Restic: given(c, "restic", o.restic), ResticPassword: password,
 		ResticAppendOnly: given(c, "restic-append-only", o.resticAppendOnly),
@@ -152,8 +154,8 @@ func readKeyFile(path string) ([]byte, error) {
 }
 
 // apply changes the schedule, and waits for the backup that this has requested.
-func (o *scheduleOptions) apply(ctx context.Context, client *adminapi.Client, change adminapi.BackupChange, out io.Writer) (
-	adminapi.BackupSchedule, error) {
+func (o *scheduleOptions) apply(ctx context.Context, client *adminapi.Client, change adminwire.BackupChange, out io.Writer) (
+	adminwire.BackupSchedule, error) {
 	s, err := client.BackupSchedule(ctx)
 	if err != nil {
 		return s, err
@@ -166,7 +168,7 @@ func (o *scheduleOptions) apply(ctx context.Context, client *adminapi.Client, ch
 		return s, err
 	}
 	for _, warning := range s.Warnings {
-		fmt.Fprintln(out, "Warning:", cli.Printable(warning))
+		fmt.Fprintln(out, "Warning:", printable.Line(warning))
 	}
 	if invented {
 		fmt.Fprintf(out, "Keep this passphrase outside the cluster. If the cluster is lost, no backup opens without it:\n\n"+
@@ -191,14 +193,14 @@ func showBackupKeys(ctx context.Context, client *adminapi.Client, out, errOut io
 	if err != nil || !keys.Unshown {
 		return err
 	}
-	if _, err := client.ChangeBackupSchedule(ctx, adminapi.BackupChange{KeyShown: true}); err != nil {
+	if _, err := client.ChangeBackupSchedule(ctx, adminwire.BackupChange{KeyShown: true}); err != nil {
 		fmt.Fprintln(errOut, "Warning: `rookery status` will ask you again to keep this passphrase:", err)
 	}
 	return nil
 }
 
 // printBackupKeys writes the key file to out, and the keys that differ from it to errOut.
-func printBackupKeys(ctx context.Context, client *adminapi.Client, out, errOut io.Writer) (adminapi.BackupKeys, error) {
+func printBackupKeys(ctx context.Context, client *adminapi.Client, out, errOut io.Writer) (adminwire.BackupKeys, error) {
 	keys, err := client.BackupKeys(ctx)
 	if err != nil {
 		return keys, err
@@ -214,16 +216,16 @@ func printBackupKeys(ctx context.Context, client *adminapi.Client, out, errOut i
 }
 
 // resetSchedule is also the cure for a schedule whose keys cannot be read.
-func resetSchedule(ctx context.Context, client *adminapi.Client, out io.Writer) (adminapi.BackupSchedule, error) {
+func resetSchedule(ctx context.Context, client *adminapi.Client, out io.Writer) (adminwire.BackupSchedule, error) {
 	if _, err := printBackupKeys(ctx, client, out, out); err == nil {
 		fmt.Fprintln(out, "\nKeep the above for the existing backups. The cluster forgets it.")
 	} else if peerhttp.Status(err) == 0 { // the peer has not answered
-		return adminapi.BackupSchedule{}, err
+		return adminwire.BackupSchedule{}, err
 	}
 	return client.ResetBackupSchedule(ctx)
 }
 
-func printSchedule(out io.Writer, s adminapi.BackupSchedule) error {
+func printSchedule(out io.Writer, s adminwire.BackupSchedule) error {
 	if s.Off {
 		fmt.Fprintln(out, "Scheduled backups are off. `rookery backup schedule --on` undoes that.")
 	}
@@ -251,7 +253,7 @@ func printSchedule(out io.Writer, s adminapi.BackupSchedule) error {
 		{"Key", cmp.Or(s.Key, "none yet")}, {"Newest", newest}, {"Problem", s.Flaw},
 	} {
 		if row[1] != "" {
-			fmt.Fprintf(w, "%s\t%s\n", row[0], cli.Printable(row[1]))
+			fmt.Fprintf(w, "%s\t%s\n", row[0], printable.Line(row[1]))
 		}
 	}
 	return w.Flush()

@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/machines"
 	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
 
@@ -227,7 +228,7 @@ func (o *packOptions) render(ctx context.Context, work string, stderr io.Writer)
 		packed.Warnings, err = append(packed.Warnings, "not all images were found: "+err.Error()), nil
 	}
 	for _, warning := range packed.Warnings {
-		fmt.Fprintln(stderr, "Warning:", cli.Printable(warning))
+		fmt.Fprintln(stderr, "Warning:", printable.Line(warning))
 	}
 	s.Found = packed.Images
 	return err

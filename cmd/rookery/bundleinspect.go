@@ -13,6 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/bundle"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func bundleInspectCommand() *cobra.Command {
@@ -82,7 +83,7 @@ func describeBundle(out io.Writer, info bundle.Info) error {
 		size += part.Size
 		if top, _, _ := strings.Cut(part.Name, "/"); top == bundle.Packages || top == bundle.Manifests ||
 			part.Name == bundle.Files || part.Name == bundle.ImageArchive {
-			fmt.Fprintf(w, "part:\t%s\n", cli.Printable(part.Name))
+			fmt.Fprintf(w, "part:\t%s\n", printable.Line(part.Name))
 		}
 	}
 	fmt.Fprintf(w, "unpacked:\t%s\n", units.BytesSize(float64(size)))

@@ -17,8 +17,8 @@ import (
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/compose"
-	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // claimNames is the paragraph on [resolver] in the help.
@@ -44,10 +44,10 @@ func (r resolver) whole(arg string) (namespace, name string, err error) {
 	m, err := r.resolve(arg)
 	switch {
 	case err == nil && r.flag() != "" && m.Namespace != r.flag():
-		err = fmt.Errorf("%s is in %s, which belongs to another project: leave out -n", cli.Printable(arg), shownKey(m.Key()))
+		err = fmt.Errorf("%s is in %s, which belongs to another project: leave out -n", printable.Line(arg), shownKey(m.Key()))
 	case err != nil || m.Path == "":
 	case isPath(arg) || m.Folder != "" || alias.IsPath(m.Source):
-		fmt.Fprintf(r.command.ErrOrStderr(), "%s is a part of %s: this is about all of that.\n", cli.Printable(arg), shownKey(m.Key()))
+		fmt.Fprintf(r.command.ErrOrStderr(), "%s is a part of %s: this is about all of that.\n", printable.Line(arg), shownKey(m.Key()))
 	default: // it may be a mistyped NAMESPACE/NAME
 		err = fmt.Errorf("%q is not a claim, but a path in %s: name that", arg, shownKey(m.Key()))
 	}
@@ -147,7 +147,7 @@ func chooseClaim(all []alias.Claim, namespace string, refs ...string) (none alia
 	aliases, candidates := alias.NewSet(all), ""
 	offer := func(c alias.Claim) {
 		if candidates += "\n  " + aliases.Name(c.Key()); len(c.Services) > 0 {
-			candidates += " (" + cli.Printable(strings.Join(c.Services, ", ")) + ")"
+			candidates += " (" + printable.Line(strings.Join(c.Services, ", ")) + ")"
 		}
 	}
 	for _, ref := range refs {

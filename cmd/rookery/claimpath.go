@@ -20,7 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/apps/compose/projectdir"
-	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // path resolves a path of this machine. A tenant can have a claim state any path, so the project is never taken from
@@ -55,7 +55,7 @@ func (r resolver) path(arg string) (none alias.Match, _ error) {
 	}
 	for _, e := range folders {
 		if folder.Contains(path, e.Path) {
-			err = fmt.Errorf("%w\n  %s", err, cli.Printable(alias.Quote(e.Path)))
+			err = fmt.Errorf("%w\n  %s", err, printable.Line(alias.Quote(e.Path)))
 		}
 	}
 	return none, err
@@ -177,7 +177,7 @@ func projectNamespace(ctx context.Context, dir string) (string, error) {
 		err = json.Unmarshal(out, &project)
 	}
 	if err != nil {
-		return "", fmt.Errorf("the project in %s cannot be read, so name it with -n: %s (%w)", dir, cli.Printable(strings.TrimSpace(said.String())), err)
+		return "", fmt.Errorf("the project in %s cannot be read, so name it with -n: %s (%w)", dir, printable.Line(strings.TrimSpace(said.String())), err)
 	}
 	return alias.Namespace(project.Name), nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func crashesCommand() *cobra.Command {
@@ -77,7 +78,7 @@ func printCrashes(out io.Writer, all []adminapi.Crash, now time.Time) error {
 	fmt.Fprintln(w, "ID\tAGE\tNAMESPACE\tWORKLOAD\tPOD\tCONTAINER\tPEER\tREASON\tEXIT\tCOUNT")
 	for _, c := range all {
 		for _, cell := range []string{c.ID, crashAge(c, now), c.Namespace, strings.ToLower(c.Kind) + "/" + c.Workload, c.Pod, c.Container, c.Peer, c.Reason} {
-			fmt.Fprint(w, cli.Printable(cell), "\t")
+			fmt.Fprint(w, printable.Line(cell), "\t")
 		}
 		fmt.Fprintf(w, "%d\t%d\n", c.ExitCode, c.Count)
 	}
@@ -95,7 +96,7 @@ func crashAge(c adminapi.Crash, now time.Time) string {
 // printCrash prints the first of all with its lines, and lists the others.
 func printCrash(out io.Writer, all []adminapi.Crash, now time.Time) error {
 	c := all[0]
-	line := func(format string, args ...any) { fmt.Fprintln(out, cli.Printable(fmt.Sprintf(format, args...))) }
+	line := func(format string, args ...any) { fmt.Fprintln(out, printable.Line(fmt.Sprintf(format, args...))) }
 	if len(all) > 1 {
 		if err := printCrashes(out, all, now); err != nil {
 			return err

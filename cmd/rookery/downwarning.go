@@ -12,6 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // outageTime is short, because a daemon that hangs has to be stopped too.
@@ -34,7 +35,7 @@ func warnOfDown(c *cobra.Command, pods, yes bool) error {
 	}
 	for _, warning := range []string{own, outage.Quorum} {
 		if warning != "" {
-			fmt.Fprintln(c.ErrOrStderr(), "Warning:", cli.Printable(warning))
+			fmt.Fprintln(c.ErrOrStderr(), "Warning:", printable.Line(warning))
 		}
 	}
 	attended := cli.IsTerminal(c.InOrStdin()) && cli.IsTerminal(c.ErrOrStderr())

@@ -9,9 +9,10 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/check"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
-	"github.com/rundigitalplatform/rookery/control/apiserver"
+	"github.com/rundigitalplatform/rookery/control/apiserver/allocation"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/network"
 )
@@ -21,7 +22,7 @@ import (
 func (c *config) networkFeatures(ctx context.Context, pods []netip.Prefix, made identity.Settings) []network.Feature {
 	ports := c.ports(made)
 	if first, count, err := c.nodePorts(); err == nil {
-		ports.Node = apiserver.PortRange{First: first, Last: first + count - 1}
+		ports.Node = allocation.PortRange{First: first, Last: first + count - 1}
 	}
 	var lan *dnsserver.LAN
 	if server, err := c.Names.server(""); err == nil && c.Names.serves() {
@@ -54,7 +55,7 @@ func (c *config) probed(ctx context.Context) (all []check.Finding) {
 	}
 	for _, p := range status.Problems {
 		switch id := strings.Split(p.ID, "/"); {
-		case p.ID == adminapi.PeerID(status.Peer, "forwarding"):
+		case p.ID == adminwire.PeerID(status.Peer, "forwarding"):
 			all = append(all, check.Finding{What: what, Level: check.Fatal, Found: p.What, Cure: p.Do})
 		case id[0] == "link" && slices.Contains(id[1:], status.Peer):
 			all = append(all, check.Finding{What: what, Level: check.Warn, Found: p.What, Cure: p.Do})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func imageListCommand() *cobra.Command {
@@ -27,7 +28,7 @@ func imageListCommand() *cobra.Command {
 
 // printImages prints a table, and below it why images are missing.
 func printImages(out io.Writer, list adminapi.ImageList) error {
-	cell := func(items []string) string { return cmp.Or(cli.Printable(strings.Join(items, ",")), "-") }
+	cell := func(items []string) string { return cmp.Or(printable.Line(strings.Join(items, ",")), "-") }
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "IMAGE\tID\tSIZE\tON\tMISSING ON\tUSED BY")
 	var notes []string
@@ -41,7 +42,7 @@ func printImages(out io.Writer, list adminapi.ImageList) error {
 			users = append(users, use.Workload)
 		}
 		missing := slices.Sorted(maps.Keys(image.Missing))
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", title, cli.Printable(id), size, cell(image.Peers), cell(missing), cell(slices.Compact(users)))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", title, printable.Line(id), size, cell(image.Peers), cell(missing), cell(slices.Compact(users)))
 		for _, peer := range missing {
 			notes = append(notes, fmt.Sprintf("%s is not on %s: %s", title, peer, image.Missing[peer]))
 		}
@@ -58,7 +59,7 @@ func printImages(out io.Writer, list adminapi.ImageList) error {
 		fmt.Fprintln(w)
 	}
 	for _, note := range slices.Compact(notes) {
-		fmt.Fprintln(w, cli.Printable(note))
+		fmt.Fprintln(w, printable.Line(note))
 	}
 	return w.Flush()
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 )
 
 func netCommand() *cobra.Command {
@@ -24,7 +25,7 @@ func netCommand() *cobra.Command {
 	c.Flags().StringP("namespace", "n", "", "of the Service (default: the context's)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		s, err := askService(c, args[0])
-		if near := cli.Nearest(args[0], cli.Verbs(c)); err != nil && near != "" {
+		if near := suggest.Nearest(args[0], cli.Verbs(c)); err != nil && near != "" {
 			return fmt.Errorf("%w; did you mean `%s %s`?", err, c.CommandPath(), near)
 		}
 		if err != nil {

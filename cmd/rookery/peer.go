@@ -10,7 +10,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/embedded"
 	"github.com/rundigitalplatform/rookery/configs"
-	"github.com/rundigitalplatform/rookery/control/apiserver"
+	"github.com/rundigitalplatform/rookery/control/apiserver/allocation"
 	"github.com/rundigitalplatform/rookery/peer"
 )
 
@@ -48,7 +48,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	if err != nil {
 		return cfg, err
 	}
-	cfg.Ports.Node = apiserver.PortRange{First: first, Last: first + count - 1}
+	cfg.Ports.Node = allocation.PortRange{First: first, Last: first + count - 1}
 	if cfg.LoadBalancer, err = c.balancerAddresses(); err != nil {
 		return cfg, err
 	}

@@ -10,27 +10,28 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 func TestPeerRemovalNamesVolumes(t *testing.T) {
 	at := new(time.Now().Add(-5 * time.Minute))
-	with := func(copies ...adminapi.VolumeCopy) []adminapi.Volume {
-		return []adminapi.Volume{
+	with := func(copies ...inventory.Copy) []inventory.Volume {
+		return []inventory.Volume{
 			{Claim: "shop/data", Kind: "replicated", Peer: "h3", Copies: copies}, {Claim: "shop/other", Kind: "local", Peer: "h1"},
 		}
 	}
-	inSync, outdated := adminapi.VolumeCopy{Peer: "h1", At: at}, adminapi.VolumeCopy{Peer: "h2", At: at, Outdated: true}
-	local := []adminapi.Volume{{Name: "pvc-1", Kind: "local", Peer: "h3"}}
+	inSync, outdated := inventory.Copy{Peer: "h1", At: at}, inventory.Copy{Peer: "h2", At: at, Outdated: true}
+	local := []inventory.Volume{{Name: "pvc-1", Kind: "local", Peer: "h3"}}
 	for _, tt := range []struct {
-		volumes       []adminapi.Volume // nil: they cannot be listed
-		answer, says  string            // no answer: no terminal
+		volumes       []inventory.Volume // nil: they cannot be listed
+		answer, says  string             // no answer: no terminal
 		asks, removes bool
 	}{
 		{with(outdated, inSync), "no", "shop/data fails over to its copy on h1", false, true},
 		{with(outdated), "yes", "(on h2, 5m old) and waits: `rookery volumes promote shop/data`", true, true},
-		{with(adminapi.VolumeCopy{Peer: "h2"}), "y", "has no copy and is lost with the peer", true, true},
-		{with(adminapi.VolumeCopy{Peer: "h2", Unknown: "timeout"}), "no", "waits for h2", true, false},
-		{[]adminapi.Volume{{Kind: "replicated", Peer: "h3", Copies: []adminapi.VolumeCopy{inSync}, Unfenced: true}}, "no", "hold no lease", true, false},
+		{with(inventory.Copy{Peer: "h2"}), "y", "has no copy and is lost with the peer", true, true},
+		{with(inventory.Copy{Peer: "h2", Unknown: "timeout"}), "no", "waits for h2", true, false},
+		{[]inventory.Volume{{Kind: "replicated", Peer: "h3", Copies: []inventory.Copy{inSync}, Unfenced: true}}, "no", "hold no lease", true, false},
 		{local, "no", "pvc-1 is local and is lost with the peer", true, false},
 		{local, "", "its files stay on that machine's disk", false, true},
 		{nil, "no", "It is not known which volumes are on h3", false, true},

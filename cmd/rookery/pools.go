@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -43,7 +44,7 @@ func printPools(out io.Writer, all []inventory.Pool) error {
 		switch {
 		case p.Name == "":
 			fmt.Fprintf(w, "%s\t-\tunknown\t%s\t-\t-\t-\n", p.Peer, sizes)
-			notes += fmt.Sprintf("\n%s does not list its pools: %s", p.Peer, cli.Printable(p.Fault))
+			notes += fmt.Sprintf("\n%s does not list its pools: %s", p.Peer, printable.Line(p.Fault))
 			continue
 		case p.Fault != "":
 			state = "failed"
@@ -57,9 +58,9 @@ func printPools(out io.Writer, all []inventory.Pool) error {
 		if p.WrittenDaily > 0 {
 			written = units.BytesSize(float64(p.WrittenDaily))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", p.Peer, p.Name, state, sizes, len(p.Data), written, cli.Printable(p.Dir))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", p.Peer, p.Name, state, sizes, len(p.Data), written, printable.Line(p.Dir))
 		if why := cmp.Or(p.Fault, p.Stuck); why != "" {
-			notes += fmt.Sprintf("\nPool %s of %s: %s", p.Name, p.Peer, cli.Printable(why))
+			notes += fmt.Sprintf("\nPool %s of %s: %s", p.Name, p.Peer, printable.Line(why))
 		}
 		if len(p.WrittenDailyBy) > 0 {
 			notes += "\n" + describeWriters(p, aliases)
@@ -89,7 +90,7 @@ func describeWriters(p inventory.Pool, aliases alias.Set) string {
 	by := p.WrittenDailyBy
 	all := slices.SortedFunc(maps.Keys(by), func(a, b string) int { return cmp.Or(cmp.Compare(by[b], by[a]), cmp.Compare(a, b)) })
 	for i, claim := range all {
-		all[i] = cli.Printable(aliases.Name(claim)) + " " + units.BytesSize(float64(by[claim]))
+		all[i] = printable.Line(aliases.Name(claim)) + " " + units.BytesSize(float64(by[claim]))
 	}
 	if len(all) > most {
 		all = append(all[:most], fmt.Sprintf("and %d more (see -o json)", len(all)-most))
@@ -100,9 +101,9 @@ func describeWriters(p inventory.Pool, aliases alias.Set) string {
 func describeMove(from inventory.Pool, m inventory.PoolMove, aliases alias.Set) string {
 	what := aliases.Name(cmp.Or(m.Claim, m.Name))
 	if m.Stuck != "" {
-		return fmt.Sprintf("%s cannot move to pool %s on %s: %s", what, m.To, from.Peer, cli.Printable(m.Stuck))
+		return fmt.Sprintf("%s cannot move to pool %s on %s: %s", what, m.To, from.Peer, printable.Line(m.Stuck))
 	} else if m.Waiting != "" {
-		return fmt.Sprintf("%s waits to move to pool %s: %s.", what, m.To, cli.Printable(m.Waiting))
+		return fmt.Sprintf("%s waits to move to pool %s: %s.", what, m.To, printable.Line(m.Waiting))
 	}
 	return fmt.Sprintf("%s is moving from pool %s to %s on %s.", what, from.Name, m.To, from.Peer)
 }
@@ -137,12 +138,12 @@ func tellAdopted(c *cobra.Command, client *adminapi.Client, peer, name string) e
 	var owners []string
 	for _, former := range p.Former {
 		if former.Current {
-			owners = append(owners, cli.Printable(former.String()))
+			owners = append(owners, printable.Line(former.String()))
 		}
 	}
 	if slices.Sort(owners); len(owners) > 0 {
 		_, err = fmt.Fprintf(c.OutOrStdout(), "It is in %s, and has data of:\n  %s\n`rookery compose up -d` offers that to its "+
-			"project, and `rookery volumes kept` lists what no volume uses.\n", cli.Printable(p.Dir), strings.Join(owners, "\n  "))
+			"project, and `rookery volumes kept` lists what no volume uses.\n", printable.Line(p.Dir), strings.Join(owners, "\n  "))
 	}
 	return err
 }
@@ -186,7 +187,7 @@ func poolOf(all []inventory.Pool, peer, name string) (inventory.Pool, error) {
 	}
 	for _, p := range all {
 		if p.Peer == peer && p.Name == "" {
-			return p, fmt.Errorf("%s does not list its pools: %s", peer, cli.Printable(p.Fault))
+			return p, fmt.Errorf("%s does not list its pools: %s", peer, printable.Line(p.Fault))
 		} else if p.Peer == peer && p.Name == name {
 			return p, nil
 		}
@@ -222,7 +223,7 @@ func poolsRemoveCommand() *cobra.Command {
 			if errors.Is(err, errNoPool) {
 				return nil, true, nil
 			} else if why := cmp.Or(p.Fault, p.Stuck); err == nil && why != "" {
-				err = errors.New(cli.Printable(why))
+				err = errors.New(printable.Line(why))
 			} else if err == nil && p.Successor == "" {
 				return nil, true, errors.New("somebody has ended the removal")
 			}
@@ -247,7 +248,7 @@ func confirmLoss(c *cobra.Command, client *adminapi.Client, peer, name string, y
 		return err
 	}
 	if len(p.Data) > 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "Pool %s of %s has data of %s.\n", name, peer, cli.Printable(strings.Join(slices.Compact(p.Data), ", ")))
+		fmt.Fprintf(c.ErrOrStderr(), "Pool %s of %s has data of %s.\n", name, peer, printable.Line(strings.Join(slices.Compact(p.Data), ", ")))
 	}
 	return cli.Confirm(c, yes, "Local volumes in it, and all else without a copy elsewhere, will be lost to the cluster. Give it up?")
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/embedded"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume/store/contents"
 	"github.com/rundigitalplatform/rookery/volume/store/extract"
 )
@@ -106,7 +107,7 @@ func (x extraction) tellPools() (unread error) {
 }
 
 func (x extraction) note(format string, args ...any) {
-	fmt.Fprintln(x.notes, cli.Printable(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(x.notes, printable.Line(fmt.Sprintf(format, args...)))
 }
 
 func (x extraction) list(items []*extract.Item) error {
@@ -117,8 +118,8 @@ func (x extraction) list(items []*extract.Item) error {
 		if item.Fault == "" {
 			state = asOf(item) + "\t" + ago(max(time.Since(item.AsOf), 0)) + "\t" + units.BytesSize(float64(item.Bytes))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", cli.Printable(item.Alias()), cli.Printable(item.Kind()), state,
-			cli.Printable(cmp.Or(item.Folder(), "-")), item.Target)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", printable.Line(item.Alias()), printable.Line(item.Kind()), state,
+			printable.Line(cmp.Or(item.Folder(), "-")), item.Target)
 	}
 	err := w.Flush()
 	x.tellCaveats(items)
@@ -177,7 +178,7 @@ func (x extraction) writeOne(ctx context.Context, to *extract.Output, item *extr
 	if progress.Done(); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(x.out, cli.Printable(fmt.Sprintf("%s has %s: %s, as of %s, %s.",
+	_, err = fmt.Fprintln(x.out, printable.Line(fmt.Sprintf("%s has %s: %s, as of %s, %s.",
 		to.Path(item.Target), item.Alias(), item.Kind(), asOf(item), units.BytesSize(float64(item.Bytes)))))
 	return err
 }

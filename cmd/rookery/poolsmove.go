@@ -13,7 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/alias/lookup"
-	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/operation/claims"
@@ -74,7 +74,7 @@ func moveToPool(c *cobra.Command, namespace, claim, pool string, wait bool) erro
 	} else if err != nil {
 		return err
 	} else if (p.Fault != "" || p.Successor != "") && volume.InPool(pv) != pool { // a move can always be called off
-		return fmt.Errorf("pool %s of %s takes no volumes: %s", pool, p.Peer, cmp.Or(cli.Printable(p.Fault), "it is being removed"))
+		return fmt.Errorf("pool %s of %s takes no volumes: %s", pool, p.Peer, cmp.Or(printable.Line(p.Fault), "it is being removed"))
 	}
 	_, err = claims.Annotate(ctx, client.api, pv.Name, func(*v1.PersistentVolume) (claims.Annotations, error) {
 		return claims.Annotations{volume.PoolAnnotation: &pool}, nil

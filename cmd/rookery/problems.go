@@ -11,7 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func problemsCommand() *cobra.Command {
@@ -24,7 +26,7 @@ func problemsCommand() *cobra.Command {
 	return c
 }
 
-func printHistory(out io.Writer, all []adminapi.Problem) error {
+func printHistory(out io.Writer, all []adminwire.Problem) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(out, "No problem has lasted long enough to be remembered. `rookery status` shows what is wrong now.")
 		return err
@@ -40,7 +42,7 @@ func printHistory(out io.Writer, all []adminapi.Problem) error {
 		if p.Cause != "" {
 			what = "as a result: " + what
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", p.Since.Local().Format(time.DateTime), lasted, cli.Printable(p.Severity), cli.Printable(what))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", p.Since.Local().Format(time.DateTime), lasted, printable.Line(p.Severity), printable.Line(what))
 	}
 	return table.Flush()
 }

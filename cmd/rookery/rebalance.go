@@ -13,6 +13,8 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/control/rebalance"
 	"github.com/rundigitalplatform/rookery/control/rebalance/request"
+	"github.com/rundigitalplatform/rookery/internal/duration"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // rebalanceAfter is the setting of that name; zero is off.
@@ -24,7 +26,7 @@ func (r *rebalanceAfter) Set(text string) error {
 		r.after = 0
 		return nil
 	}
-	d, err := cli.ParseDuration(text)
+	d, err := duration.Parse(text)
 	if err != nil || d <= 0 {
 		return fmt.Errorf("%q is neither a time such as 5m nor off", text)
 	}
@@ -85,7 +87,7 @@ func runRebalance(c *cobra.Command, output *cli.Output, yes, dryRun bool) error 
 	if err != nil {
 		return fmt.Errorf("read kubeconfig: %w", err)
 	}
-	r := request.New(client, func(line string) { fmt.Fprintln(out, cli.Printable(line)) })
+	r := request.New(client, func(line string) { fmt.Fprintln(out, printable.Line(line)) })
 	state, err := r.State(ctx)
 	if err != nil {
 		return err
@@ -112,7 +114,7 @@ func runRebalance(c *cobra.Command, output *cli.Output, yes, dryRun bool) error 
 func printRebalancePlan(out io.Writer, state rebalance.State, moves []rebalance.Move, stays []rebalance.Stay) error {
 	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	if a := state.Active; a != nil {
-		fmt.Fprintln(w, cli.Printable(fmt.Sprintf("Pod %s/%s is moving from %s to %s now.", a.Namespace, a.Pod, a.From, a.To)))
+		fmt.Fprintln(w, printable.Line(fmt.Sprintf("Pod %s/%s is moving from %s to %s now.", a.Namespace, a.Pod, a.From, a.To)))
 	}
 	switch {
 	case len(moves) > 0:
@@ -130,16 +132,16 @@ func printRebalancePlan(out io.Writer, state rebalance.State, moves []rebalance.
 		if m.Manual != "" {
 			stops += "; " + m.Manual
 		}
-		fmt.Fprintf(w, "%s/%s\t%s\t%s\t%s\n", m.Namespace, m.Pod, m.From, m.To, cli.Printable(stops))
+		fmt.Fprintf(w, "%s/%s\t%s\t%s\t%s\n", m.Namespace, m.Pod, m.From, m.To, printable.Line(stops))
 	}
 	if len(stays) > 0 {
 		fmt.Fprintln(w, "\nSTAYS\tON\tWHY")
 	}
 	for _, s := range stays {
-		fmt.Fprintf(w, "%s/%s\t%s\t%s\n", s.Namespace, s.Pod, s.Node, cli.Printable(s.Why))
+		fmt.Fprintf(w, "%s/%s\t%s\t%s\n", s.Namespace, s.Pod, s.Node, printable.Line(s.Why))
 	}
 	for _, f := range state.Failures {
-		fmt.Fprintf(w, "\n%s\n", cli.Printable(fmt.Sprintf("A move of %s in %s to %s failed recently: %s",
+		fmt.Fprintf(w, "\n%s\n", printable.Line(fmt.Sprintf("A move of %s in %s to %s failed recently: %s",
 			f.Workload, f.Namespace, f.To, f.Why)))
 	}
 	return w.Flush()

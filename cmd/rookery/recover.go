@@ -14,7 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/daemon"
-	"github.com/rundigitalplatform/rookery/peer"
+	"github.com/rundigitalplatform/rookery/peer/recovery"
 )
 
 func recoverCommand() *cobra.Command {
@@ -60,7 +60,7 @@ func recoverCluster(cfg config, out io.Writer, ask func() bool) error {
 			cmp.Or(err, fs.ErrNotExist), cfg.secretsKeys().Path)
 	}
 	recovered := ""
-	err = peer.Recover(cfg.DataDir, func(r peer.Recovery) bool {
+	err = recovery.Recover(cfg.DataDir, func(r recovery.Plan) bool {
 		describeRecovery(r, out)
 		if !ask() {
 			return false
@@ -79,7 +79,7 @@ func recoverCluster(cfg config, out io.Writer, ask func() bool) error {
 }
 
 // describeRecovery says what will happen, and what may be lost.
-func describeRecovery(r peer.Recovery, out io.Writer) {
+func describeRecovery(r recovery.Plan, out io.Writer) {
 	fmt.Fprintf(out, "%s has the cluster's state at revision %d", r.Name, r.Revision)
 	if !r.Written.IsZero() {
 		fmt.Fprintf(out, ", as of %s", r.Written.Local().Format(time.DateTime))

@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/report"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func reportCommand() *cobra.Command {
@@ -45,7 +46,7 @@ func makeReport(ctx context.Context, path string, out, notes io.Writer) error {
 	write := func(to io.Writer) (err error) {
 		meter := cli.NewProgress(notes, "collecting", 0) // nobody knows beforehand how long the logs are
 		cluster.Wrap(func(next http.RoundTripper) http.RoundTripper { return meteredTransport{next, meter} })
-		made, err = report.Collect(ctx, report.Config{Cluster: cluster, Version: version, Line: cli.Printable, Status: statusText})
+		made, err = report.Collect(ctx, report.Config{Cluster: cluster, Version: version, Line: printable.Line, Status: statusText})
 		meter.Done()
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/duration"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/eviction"
@@ -56,7 +57,7 @@ func (c *resourcesConfig) flags(f *pflag.FlagSet) {
 func (c *resourcesConfig) softGrace() map[string]string {
 	periods := maps.Clone(c.SoftGrace)
 	for signal, text := range periods {
-		if d, err := cli.ParseDuration(text); err == nil {
+		if d, err := duration.Parse(text); err == nil {
 			periods[signal] = d.String()
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func sessionsCommand() *cobra.Command {
@@ -33,7 +34,7 @@ func sessionsCommand() *cobra.Command {
 			w := tabwriter.NewWriter(c.OutOrStdout(), 0, 8, 3, ' ', 0)
 			fmt.Fprintln(w, "ID\tUSER\tDEVICE\tADDRESS\tAGE\tEXPIRES")
 			for _, d := range all {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\tin %s\n", d.ID, cli.Printable(d.User), d.Browser, d.Address,
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\tin %s\n", d.ID, printable.Line(d.User), d.Browser, d.Address,
 					ago(time.Since(d.SignedIn)), ago(time.Until(d.Expires)))
 			}
 			return w.Flush()

@@ -21,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // settingsPatience is how long `settings set` waits while no further peer gets done. One that does not come back holds
@@ -60,13 +61,13 @@ the cluster stores its content.`,
 	}, settingsToSet), changingSettings(&cobra.Command{
 		Use: "unset KEY...", Short: "Remove settings from the cluster, so that they have their defaults",
 		Example: "  rookery settings unset lan-zone",
-	}, func(_ *cobra.Command, keys []string) (adminapi.SettingsChange, error) {
-		return adminapi.SettingsChange{Unset: keys}, nil
+	}, func(_ *cobra.Command, keys []string) (adminwire.SettingsChange, error) {
+		return adminwire.SettingsChange{Unset: keys}, nil
 	}))
 	return c
 }
 
-func askSettings(ctx context.Context, client *adminapi.Client) (adminapi.Settings, error) {
+func askSettings(ctx context.Context, client *adminapi.Client) (adminwire.Settings, error) {
 	s, err := client.Settings(ctx)
 	if peerhttp.Status(err) == http.StatusNotFound {
 		err = errors.New("that peer runs an older version of Rookery, without settings for the site: upgrade it")
@@ -74,8 +75,8 @@ func askSettings(ctx context.Context, client *adminapi.Client) (adminapi.Setting
 	return s, err
 }
 
-func settingsToSet(c *cobra.Command, args []string) (adminapi.SettingsChange, error) {
-	change := adminapi.SettingsChange{Set: map[string]string{}}
+func settingsToSet(c *cobra.Command, args []string) (adminwire.SettingsChange, error) {
+	change := adminwire.SettingsChange{Set: map[string]string{}}
 	for _, arg := range args {
 		key, value, found := strings.Cut(arg, "=")
 		if !found {
@@ -99,7 +100,7 @@ func settingsToSet(c *cobra.Command, args []string) (adminapi.SettingsChange, er
 }
 
 // changingSettings completes a verb that sends the change which its arguments say.
-func changingSettings(c *cobra.Command, parse func(*cobra.Command, []string) (adminapi.SettingsChange, error)) *cobra.Command {
+func changingSettings(c *cobra.Command, parse func(*cobra.Command, []string) (adminwire.SettingsChange, error)) *cobra.Command {
 	detach := c.Flags().BoolP("detach", "d", false, "do not wait for the peers")
 	c.Args = cobra.MinimumNArgs(1)
 	c.RunE = withClient(func(c *cobra.Command, client *adminapi.Client, args []string) error {
@@ -116,7 +117,7 @@ func changingSettings(c *cobra.Command, parse func(*cobra.Command, []string) (ad
 			return err
 		}
 		for _, warning := range append(s.Warnings, notStored(was, change.Unset)...) {
-			fmt.Fprintln(c.ErrOrStderr(), "Warning:", cli.Printable(warning))
+			fmt.Fprintln(c.ErrOrStderr(), "Warning:", printable.Line(warning))
 		}
 		fmt.Fprintln(c.OutOrStdout(), "The settings are stored. Peers that need to restart do so one at a time; pods run on.")
 		if *detach {
@@ -128,7 +129,7 @@ func changingSettings(c *cobra.Command, parse func(*cobra.Command, []string) (ad
 }
 
 // notStored tells of the keys that `unset` does not reach.
-func notStored(s adminapi.Settings, unset []string) (warnings []string) {
+func notStored(s adminwire.Settings, unset []string) (warnings []string) {
 	for _, setting := range s.Settings {
 		switch {
 		case !slices.Contains(unset, setting.Key):
@@ -144,7 +145,7 @@ func notStored(s adminapi.Settings, unset []string) (warnings []string) {
 }
 
 // awaitSettings returns when no peer is about to apply s. The peer that is asked restarts too.
-func awaitSettings(ctx context.Context, client *adminapi.Client, s adminapi.Settings, out io.Writer) error {
+func awaitSettings(ctx context.Context, client *adminapi.Client, s adminwire.Settings, out io.Writer) error {
 	var unanswered error
 	done, progressed, told := map[string]bool{}, time.Now(), time.Time{}
 	busy := map[string]time.Time{} // when a peer was last known to be at it
@@ -185,7 +186,7 @@ func awaitSettings(ctx context.Context, client *adminapi.Client, s adminapi.Sett
 }
 
 // reportSettings is an error if a peer that runs lacks some of the settings.
-func reportSettings(s adminapi.Settings, out io.Writer) error {
+func reportSettings(s adminwire.Settings, out io.Writer) error {
 	lacks := func(p adminwire.PeerSettings) bool { return p.State != adminwire.SettingsAway && peerNotes(p) != nil }
 	if !printPeerNotes(out, s) {
 		fmt.Fprintln(out, "All peers have the settings.")
@@ -196,10 +197,10 @@ func reportSettings(s adminapi.Settings, out io.Writer) error {
 	return nil
 }
 
-func printPeerNotes(out io.Writer, s adminapi.Settings) (printed bool) {
+func printPeerNotes(out io.Writer, s adminwire.Settings) (printed bool) {
 	for _, p := range s.Peers {
 		for _, note := range peerNotes(p) {
-			fmt.Fprintln(out, cli.Printable(p.Name+" "+note))
+			fmt.Fprintln(out, printable.Line(p.Name+" "+note))
 			printed = true
 		}
 	}
@@ -245,7 +246,7 @@ func settingsApart(ctx context.Context, client *adminapi.Client) [][3]string {
 	return [][3]string{{"(backups)", backups, "see `rookery backup schedule`"}, {"(alerts)", alerts, "see `rookery alerts`"}}
 }
 
-func printSettings(out io.Writer, s adminapi.Settings, all bool, apart [][3]string) error {
+func printSettings(out io.Writer, s adminwire.Settings, all bool, apart [][3]string) error {
 	var rows [][3]string
 	for _, setting := range s.Settings {
 		switch {
@@ -268,7 +269,7 @@ func printSettings(out io.Writer, s adminapi.Settings, all bool, apart [][3]stri
 	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(w, "SETTING\tVALUE\tFROM")
 	for _, row := range append(rows, apart...) {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", cli.Printable(row[0]), cli.Printable(cmp.Or(row[1], "none")), cli.Printable(row[2]))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", printable.Line(row[0]), printable.Line(cmp.Or(row[1], "none")), printable.Line(row[2]))
 	}
 	err := w.Flush()
 	printPeerNotes(out, s)

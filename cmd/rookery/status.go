@@ -15,7 +15,9 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup/rehearsal"
 	"github.com/rundigitalplatform/rookery/admin/status"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func statusCommand() *cobra.Command {
@@ -59,9 +61,9 @@ func printStatus(out io.Writer, s adminapi.Status) error {
 		fmt.Fprintf(out, "Rehearsal    This is a copy from a backup, and not the site.\n             %s.\n", rehearsal.Ways)
 	}
 	if len(s.Problems) > 0 { // causes come first
-		fmt.Fprintf(out, "Problem      %s\n", cli.Printable(cmp.Or(s.Problems[0].Story, s.Problems[0].What)))
+		fmt.Fprintf(out, "Problem      %s\n", printable.Line(cmp.Or(s.Problems[0].Story, s.Problems[0].What)))
 	}
-	fmt.Fprintf(out, "Answered by  %s (rookery %s, %s)\n", s.Peer, s.Version, cli.Printable(s.Engine))
+	fmt.Fprintf(out, "Answered by  %s (rookery %s, %s)\n", s.Peer, s.Version, printable.Line(s.Engine))
 	fmt.Fprintf(out, "Quorum       %s\n", quorum)
 	fmt.Fprintf(out, "State        revision %d, term %d, digest %.12s\n", s.Revision, s.Term, s.Digest)
 	network := s.Network
@@ -70,14 +72,14 @@ func printStatus(out io.Writer, s adminapi.Status) error {
 	}
 	fmt.Fprintf(out, "Network      %s\n", network)
 	for _, a := range s.Addresses {
-		fmt.Fprintf(out, "Address      %s, held by %s\n", cli.Printable(a.Address), cli.Printable(cmp.Or(a.Holder, "no peer")))
+		fmt.Fprintf(out, "Address      %s, held by %s\n", printable.Line(a.Address), printable.Line(cmp.Or(a.Holder, "no peer")))
 	}
 	fmt.Fprintf(out, "Pods         %d of %d ready\n", s.Pods.Ready, s.Pods.Total)
 	if s.Survival.Summary != "" { // a peer of an earlier version has none
 		fmt.Fprintf(out, "Redundancy   %s\n", s.Survival.Summary)
 	}
 	if s.Survival.Note != "" {
-		fmt.Fprintf(out, "             %s\n", cli.Printable(s.Survival.Note))
+		fmt.Fprintf(out, "             %s\n", printable.Line(s.Survival.Note))
 	}
 	fmt.Fprintln(out)
 	if err := printPeers(out, s.Peers); err != nil {
@@ -97,12 +99,12 @@ func printStatus(out io.Writer, s adminapi.Status) error {
 	return nil
 }
 
-func printProblems(out io.Writer, heading string, problems []adminapi.Problem) {
+func printProblems(out io.Writer, heading string, problems []adminwire.Problem) {
 	if len(problems) > 0 {
 		fmt.Fprintln(out, "\n"+heading)
 	}
 	for i, p := range problems {
-		if p.Cause != "" && slices.ContainsFunc(problems, func(cause adminapi.Problem) bool { return cause.ID == p.Cause }) {
+		if p.Cause != "" && slices.ContainsFunc(problems, func(cause adminwire.Problem) bool { return cause.ID == p.Cause }) {
 			continue
 		}
 		if i > 0 { // the first story is the first line
@@ -117,14 +119,14 @@ func printProblems(out io.Writer, heading string, problems []adminapi.Problem) {
 	}
 }
 
-func printProblem(out io.Writer, indent string, p adminapi.Problem) {
+func printProblem(out io.Writer, indent string, p adminwire.Problem) {
 	mark, when := "!", ""
-	if p.Severity == adminapi.Remark {
+	if p.Severity == adminwire.Remark {
 		mark = "-"
 	} else if !p.Since.IsZero() {
-		when = fmt.Sprintf(" [%s, since %s]", cli.Printable(p.Severity), p.Since.Local().Format(time.DateTime))
+		when = fmt.Sprintf(" [%s, since %s]", printable.Line(p.Severity), p.Since.Local().Format(time.DateTime))
 	}
-	fmt.Fprintf(out, "%s%s %s%s\n%s  %s\n", indent, mark, cli.Printable(p.What), when, indent, cli.Printable(p.Do))
+	fmt.Fprintf(out, "%s%s %s%s\n%s  %s\n", indent, mark, printable.Line(p.What), when, indent, printable.Line(p.Do))
 }
 
 func askStatus(ctx context.Context) (adminapi.Status, error) {
@@ -170,8 +172,8 @@ func unknownUnlessChecked(err error) error {
 }
 
 // checked is the outcome of `status --check`.
-func checked(problems []adminapi.Problem) error {
-	critical := len(slices.DeleteFunc(slices.Clone(problems), func(p adminapi.Problem) bool { return p.Severity != adminapi.Critical }))
+func checked(problems []adminwire.Problem) error {
+	critical := len(slices.DeleteFunc(slices.Clone(problems), func(p adminwire.Problem) bool { return p.Severity != adminwire.Critical }))
 	err := fmt.Errorf("problems: %d critical, %d other", critical, len(problems)-critical)
 	switch {
 	case critical > 0:

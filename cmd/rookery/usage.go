@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // sparkWidth is how many characters a sparkline has at most: an hour each for a day.
@@ -59,7 +60,7 @@ memory. One other peer mirrors them: they are lost if both daemons restart.`,
 
 func printSilent(out io.Writer, all []adminapi.Silent) {
 	for _, s := range all {
-		fmt.Fprintln(out, cli.Printable("The part of "+s.Peer+" may be missing: "+s.Why))
+		fmt.Fprintln(out, printable.Line("The part of "+s.Peer+" may be missing: "+s.Why))
 	}
 }
 
@@ -81,11 +82,11 @@ func printUsage(out io.Writer, u adminapi.Usage, q adminapi.UsageQuery) error {
 			fmt.Fprintln(w)
 		}
 	}
-	table(adminapi.UsageOfNodes, "NODE", u.Nodes, func(s adminapi.Series) { printSeries(w, cli.Printable(s.Name), s) })
+	table(adminapi.UsageOfNodes, "NODE", u.Nodes, func(s adminapi.Series) { printSeries(w, printable.Line(s.Name), s) })
 	table(adminapi.UsageOfWorkloads, "NAMESPACE\tWORKLOAD", u.Workloads, func(s adminapi.Series) {
-		printSeries(w, cli.Printable(s.Namespace)+"\t"+cli.Printable(strings.ToLower(s.Kind)+"/"+s.Name), s)
+		printSeries(w, printable.Line(s.Namespace)+"\t"+printable.Line(strings.ToLower(s.Kind)+"/"+s.Name), s)
 	})
-	table(adminapi.UsageOfVolumes, "NAMESPACE\tCLAIM", u.Volumes, func(s adminapi.Series) { printSeries(w, cli.Printable(s.Namespace)+"\t"+cli.Printable(s.Name), s) })
+	table(adminapi.UsageOfVolumes, "NAMESPACE\tCLAIM", u.Volumes, func(s adminapi.Series) { printSeries(w, printable.Line(s.Namespace)+"\t"+printable.Line(s.Name), s) })
 	return w.Flush()
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func usersCommand() *cobra.Command {
@@ -46,7 +47,7 @@ func printUsers(out io.Writer, all []adminwire.User) error {
 	for _, u := range all {
 		var roles []string
 		for _, role := range u.Roles {
-			roles = append(roles, cli.Printable(role.String()))
+			roles = append(roles, printable.Line(role.String()))
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", u.Name, ago(time.Since(u.Created)), cmp.Or(strings.Join(roles, ", "), "none"))
 	}
@@ -125,7 +126,7 @@ func changeUser(c *cobra.Command, method, path string, body any, done string) er
 	var changed adminwire.UserChange
 	err := callUsers(c, method, path, body, &changed)
 	if refusal, is := errors.AsType[*peerhttp.Refusal](err); is && refusal.Code == http.StatusPreconditionRequired {
-		return fmt.Errorf("%s; or accept it with --unconfined", cli.Printable(refusal.Error()))
+		return fmt.Errorf("%s; or accept it with --unconfined", printable.Line(refusal.Error()))
 	} else if err != nil {
 		return err
 	}

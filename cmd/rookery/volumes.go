@@ -13,9 +13,10 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 func volumesCommand() *cobra.Command {
@@ -31,11 +32,11 @@ Data of deleted claims, and data that a volume went on without, is listed below 
   rookery volumes move shop/data pi3`}
 	output, namespaces := cli.OutputFlag(c).WithJSONFlag(c), cli.NamespaceFilter(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		var all []adminapi.Volume
+		var all []inventory.Volume
 		if err := listAllOrOwn(c, "volumes", namespaces.Only(), &all); err != nil {
 			return fmt.Errorf("list volumes: %w", err)
 		}
-		all = slices.DeleteFunc(all, func(v adminapi.Volume) bool { return !hasClaim(namespaces, v.Claim) })
+		all = slices.DeleteFunc(all, func(v inventory.Volume) bool { return !hasClaim(namespaces, v.Claim) })
 		return output.Print(c.OutOrStdout(), all, func() error {
 			if len(all) == 0 && namespaces.Only() != "" {
 				fmt.Fprintf(c.OutOrStdout(), "There are no volumes in namespace %s.\n", namespaces.Only())
@@ -60,7 +61,7 @@ func hasClaim(namespaces *cli.Namespaces, claim string) bool {
 
 // printKeptBelow adds kept data to the list of volumes, if there is any.
 func printKeptBelow(c *cobra.Command, namespaces *cli.Namespaces) error {
-	var data adminapi.KeptData
+	var data inventory.KeptData
 	if err := listAllOrOwn(c, "kept", cmp.Or(namespaces.Only(), contextNamespace()), &data); err != nil {
 		fmt.Fprintln(c.ErrOrStderr(), "Kept data cannot be listed:", err) // the peer may be of an earlier version
 		return nil
@@ -74,15 +75,15 @@ func printKeptBelow(c *cobra.Command, namespaces *cli.Namespaces) error {
 }
 
 // servicesOf has the Compose services that mount each claim. The list is right without them too.
-func servicesOf(c *cobra.Command, namespaces *cli.Namespaces, all []adminapi.Volume) map[string]string {
+func servicesOf(c *cobra.Command, namespaces *cli.Namespaces, all []inventory.Volume) map[string]string {
 	services := map[string]string{}
-	if !slices.ContainsFunc(all, func(v adminapi.Volume) bool { return v.Alias != "" }) {
+	if !slices.ContainsFunc(all, func(v inventory.Volume) bool { return v.Alias != "" }) {
 		return services
 	}
 	if claims, err := liveClaims(c.Context(), namespaces.Only()); err == nil {
 		for _, claim := range claims {
 			if len(claim.Services) > 0 {
-				services[claim.Key()] = " (" + cli.Printable(strings.Join(claim.Services, ", ")) + ")"
+				services[claim.Key()] = " (" + printable.Line(strings.Join(claim.Services, ", ")) + ")"
 			}
 		}
 	}
@@ -91,10 +92,10 @@ func servicesOf(c *cobra.Command, namespaces *cli.Namespaces, all []adminapi.Vol
 
 // shownClaim is a claim in a list: its alias, if the peer has sent one.
 func shownClaim(claim, itsAlias string) string {
-	return orDash(cli.Printable(alias.Quote(cmp.Or(itsAlias, claim))))
+	return orDash(printable.Line(alias.Quote(cmp.Or(itsAlias, claim))))
 }
 
-func printVolumes(out io.Writer, all []adminapi.Volume, services map[string]string, now time.Time) error {
+func printVolumes(out io.Writer, all []inventory.Volume, services map[string]string, now time.Time) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(out, "There are no volumes. A PersistentVolumeClaim makes one with the first pod that uses it.")
 		return err
@@ -125,7 +126,7 @@ func printVolumes(out io.Writer, all []adminapi.Volume, services map[string]stri
 		}
 		peer := orDash(v.Peer)
 		if v.Pool != "" {
-			peer += " (pool " + cli.Printable(v.Pool) + ")"
+			peer += " (pool " + printable.Line(v.Pool) + ")"
 		}
 		kind := v.Kind
 		if v.Synchronous != "" {
@@ -134,7 +135,7 @@ func printVolumes(out io.Writer, all []adminapi.Volume, services map[string]stri
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", shownClaim(v.Claim, v.Alias)+services[v.Claim], v.Name, kind,
 			volumeSize(v), peer, orDash(strings.Join(copies, ", ")))
 	}
-	if slices.ContainsFunc(all, func(v adminapi.Volume) bool { return len(mirrorsOf(v)) > 0 }) {
+	if slices.ContainsFunc(all, func(v inventory.Volume) bool { return len(mirrorsOf(v)) > 0 }) {
 		fmt.Fprintln(w, "\nA failover to a copy that is in sync loses nothing that was synced.")
 	}
 	for _, v := range all {
@@ -146,7 +147,7 @@ func printVolumes(out io.Writer, all []adminapi.Volume, services map[string]stri
 }
 
 // volumeSize is a volume's size limit, or what it uses if it has none.
-func volumeSize(v adminapi.Volume) string {
+func volumeSize(v inventory.Volume) string {
 	switch {
 	case v.Bytes > 0:
 		return resource.NewQuantity(v.Bytes, resource.BinarySI).String()
@@ -157,7 +158,7 @@ func volumeSize(v adminapi.Volume) string {
 }
 
 // sentTo says how far the transfer of a volume to a peer is; "": there is none.
-func sentTo(peer string, v adminapi.Volume) string {
+func sentTo(peer string, v inventory.Volume) string {
 	for _, t := range v.Transfers {
 		if sent := units.BytesSize(float64(t.Sent)); t.Peer == peer && t.Total > t.Sent {
 			return fmt.Sprintf(" (%s of about %s sent)", sent, units.BytesSize(float64(t.Total)))

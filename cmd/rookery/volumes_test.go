@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
 	"github.com/rundigitalplatform/rookery/volume/files/fileops"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -16,11 +15,11 @@ func TestPrintVolumes(t *testing.T) {
 	now := time.Unix(1000, 0)
 	before := now.Add(-7 * time.Second)
 	var out strings.Builder
-	err := printVolumes(&out, []adminapi.Volume{
-		{Name: "pvc-1", Claim: "shop/db", Kind: "replicated", Bytes: 5 << 30, Peer: "h1", Copies: []adminapi.VolumeCopy{{Peer: "h2", At: &before}, {Peer: "h3"}}},
+	err := printVolumes(&out, []inventory.Volume{
+		{Name: "pvc-1", Claim: "shop/db", Kind: "replicated", Bytes: 5 << 30, Peer: "h1", Copies: []inventory.Copy{{Peer: "h2", At: &before}, {Peer: "h3"}}},
 		{Name: "pvc-2", Kind: "local", Bytes: 100 << 20, Peer: "h2"},
-		{Name: "pvc-3", Kind: "replicated", Bytes: 1 << 30, Peer: "h2", Copies: []adminapi.VolumeCopy{{Peer: "h4", At: &before, Away: true}}},
-		{Name: "pvc-4", Kind: "replicated", Bytes: 1 << 30, Peer: "h1", Copies: []adminapi.VolumeCopy{{Peer: "h2", At: &before}, {Peer: "h3"}},
+		{Name: "pvc-3", Kind: "replicated", Bytes: 1 << 30, Peer: "h2", Copies: []inventory.Copy{{Peer: "h4", At: &before, Away: true}}},
+		{Name: "pvc-4", Kind: "replicated", Bytes: 1 << 30, Peer: "h1", Copies: []inventory.Copy{{Peer: "h2", At: &before}, {Peer: "h3"}},
 			Transfers: []inventory.Transfer{{Peer: "h2", Sent: 1}, {Peer: "h3", Sent: 1 << 20, Total: 5 << 20}}},
 	}, nil, now)
 	want := `CLAIM     VOLUME   KIND         SIZE    PEER   COPIES

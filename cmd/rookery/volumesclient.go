@@ -13,10 +13,10 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/admin/backup/take"
 	"github.com/rundigitalplatform/rookery/api/alias/lookup"
 	"github.com/rundigitalplatform/rookery/api/claimref"
-	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
-	"github.com/rundigitalplatform/rookery/peer"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume/operation/transfer"
 )
 
@@ -57,7 +57,7 @@ func (c volumeClient) Self(ctx context.Context) (string, error) {
 
 // VolumeDeleted implements save.Cluster.
 func (c volumeClient) VolumeDeleted(ctx context.Context, volume string) (bool, error) {
-	return peer.VolumeDeleted(ctx, c.api, volume)
+	return take.VolumeDeleted(ctx, c.api, volume)
 }
 
 // claimNamespaceFlag gives a command the flag that [claimArgument] reads.
@@ -93,7 +93,7 @@ func warnOfBorrowed(c *cobra.Command, namespace string) {
 	for _, ref := range slices.Compact(refs) {
 		if owner, name := claimref.Split(ref, namespace); owner != namespace {
 			fmt.Fprintf(c.ErrOrStderr(), "Warning: this leaves out the shared folder in claim %s: use -n %s for that.\n",
-				cli.Printable(lookup.Claim(c.Context(), api, owner, name)), cli.Printable(owner))
+				printable.Line(lookup.Claim(c.Context(), api, owner, name)), printable.Line(owner))
 		}
 	}
 }

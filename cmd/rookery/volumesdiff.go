@@ -15,11 +15,12 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume/files/fileops"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/kept"
 )
 
@@ -66,7 +67,7 @@ type keptDifference struct {
 }
 
 // keptToCompare returns the kept data with an ID; with an argument, that of its claim and the path in there.
-func keptToCompare(c *cobra.Command, id string, only []string) (items []adminapi.Kept, path string, _ error) {
+func keptToCompare(c *cobra.Command, id string, only []string) (items []inventory.Kept, path string, _ error) {
 	all, err := listKept(c, c.Flag("namespace").Value.String())
 	if err == nil {
 		items, _, err = kept.Find(all, id)
@@ -78,14 +79,14 @@ func keptToCompare(c *cobra.Command, id string, only []string) (items []adminapi
 	if err != nil {
 		return nil, "", err
 	}
-	if items = slices.DeleteFunc(items, func(k adminapi.Kept) bool { return k.Claim != m.Key() }); len(items) == 0 {
+	if items = slices.DeleteFunc(items, func(k inventory.Kept) bool { return k.Claim != m.Key() }); len(items) == 0 {
 		return nil, "", fmt.Errorf("the kept data %s has nothing of %s: `rookery volumes kept` lists its claims", id, shownKey(m.Key()))
 	}
 	return items, m.Path, nil
 }
 
 // compareKept returns the claims that could be compared, and why the others could not.
-func compareKept(c *cobra.Command, items []adminapi.Kept, path string) (all []keptDifference, failed error) {
+func compareKept(c *cobra.Command, items []inventory.Kept, path string) (all []keptDifference, failed error) {
 	for _, k := range items {
 		if d, err := differenceOf(c, k, path); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("compare %s: %w", keptOwner(k), err))
@@ -96,7 +97,7 @@ func compareKept(c *cobra.Command, items []adminapi.Kept, path string) (all []ke
 	return all, failed
 }
 
-func differenceOf(c *cobra.Command, k adminapi.Kept, path string) (d fileops.Difference, _ error) {
+func differenceOf(c *cobra.Command, k inventory.Kept, path string) (d fileops.Difference, _ error) {
 	namespace, name := claimref.Split(k.Claim, "")
 	claims, err := liveClaims(c.Context(), namespace)
 	if err == nil && !slices.ContainsFunc(claims, func(live alias.Claim) bool { return live.Key() == k.Claim }) {
@@ -132,7 +133,7 @@ func printDifferences(out io.Writer, id, path string, all []keptDifference) erro
 func comparedPaths(all []keptDifference, path string) string {
 	var names []string
 	for _, d := range all {
-		names = append(names, cli.Printable(alias.Quote(strings.TrimSuffix(d.name()+"/"+path, "/"))))
+		names = append(names, printable.Line(alias.Quote(strings.TrimSuffix(d.name()+"/"+path, "/"))))
 	}
 	return strings.Join(names, " and ")
 }

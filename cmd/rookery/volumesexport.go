@@ -11,7 +11,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/alias/lookup"
 	"github.com/rundigitalplatform/rookery/api/folder"
-	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func volumesExportCommand() *cobra.Command {
@@ -42,7 +42,7 @@ Pods keep running. The archive has the files as they were at one moment, or the 
 		if pvc, err := client.api.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, claim, metav1.GetOptions{}); err == nil {
 			if status := folder.StatusOf(pvc); status.State == folder.Released {
 				fmt.Fprintf(c.ErrOrStderr(), "Warning: these are the files as of `compose down`. Later changes are only in %q on %s.\n",
-					status.Path, cli.Printable(status.Peer))
+					status.Path, printable.Line(status.Peer))
 			}
 		}
 		export, err := client.transfer().Export(ctx, namespace, claim)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/folder"
-	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/operation/claims"
 	"github.com/rundigitalplatform/rookery/volume/store/contents"
@@ -56,7 +56,7 @@ func moveToFolder(c *cobra.Command, namespace, name string, wait bool) error {
 	})
 	if here := folder.StatusOf(claim).Peer; err == nil && volume.Home(pv) != here {
 		_, err = fmt.Fprintf(c.OutOrStdout(), "What %s has of the volume goes to pool %s. Its pods run on %s: "+
-			"`rookery volumes move %s %[1]s` brings them here.\n", cli.Printable(here), pool.Name, volume.Home(pv), alias.Name(claim))
+			"`rookery volumes move %s %[1]s` brings them here.\n", printable.Line(here), pool.Name, volume.Home(pv), alias.Name(claim))
 		return err
 	}
 	if err != nil || !wait {

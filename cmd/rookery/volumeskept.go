@@ -15,6 +15,8 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/kept"
 )
 
@@ -48,8 +50,8 @@ The volume has all of it that was synced.`,
 }
 
 // listKept returns the kept data, and warns of the peers that did not say what they keep.
-func listKept(c *cobra.Command, namespace string) ([]adminapi.Kept, error) {
-	var data adminapi.KeptData
+func listKept(c *cobra.Command, namespace string) ([]inventory.Kept, error) {
+	var data inventory.KeptData
 	if err := listAllOrOwn(c, "kept", namespace, &data); err != nil {
 		return nil, fmt.Errorf("list kept data: %w", err)
 	}
@@ -57,17 +59,17 @@ func listKept(c *cobra.Command, namespace string) ([]adminapi.Kept, error) {
 	return data.Items, nil
 }
 
-func tellUnasked(c *cobra.Command, data adminapi.KeptData) {
+func tellUnasked(c *cobra.Command, data inventory.KeptData) {
 	for _, peer := range slices.Sorted(maps.Keys(data.Unasked)) {
 		fmt.Fprintf(c.ErrOrStderr(), "The kept data on %s cannot be listed, and may be newer: %s.\n", peer, data.Unasked[peer])
 	}
 }
 
-func keptIn(namespaces *cli.Namespaces, all []adminapi.Kept) []adminapi.Kept {
-	return slices.DeleteFunc(all, func(k adminapi.Kept) bool { return !hasClaim(namespaces, k.Claim) })
+func keptIn(namespaces *cli.Namespaces, all []inventory.Kept) []inventory.Kept {
+	return slices.DeleteFunc(all, func(k inventory.Kept) bool { return !hasClaim(namespaces, k.Claim) })
 }
 
-func printKept(out io.Writer, items []adminapi.Kept) error {
+func printKept(out io.Writer, items []inventory.Kept) error {
 	if len(items) == 0 {
 		_, err := fmt.Fprintln(out, "No data is kept.")
 		return err
@@ -88,7 +90,7 @@ func printKept(out io.Writer, items []adminapi.Kept) error {
 	return w.Flush()
 }
 
-func keptOwner(k adminapi.Kept) string { return cli.Printable(k.Owner()) }
+func keptOwner(k inventory.Kept) string { return printable.Line(k.Owner()) }
 
 func volumesDiscardCommand() *cobra.Command {
 	var yes bool
@@ -97,7 +99,7 @@ func volumesDiscardCommand() *cobra.Command {
 		Example: `  rookery volumes discard 3f9a1c07be`,
 		RunE: withClient(func(c *cobra.Command, client *adminapi.Client, args []string) error {
 			args[0] = strings.TrimPrefix(args[0], restorepoint.Kept+"/")
-			var data adminapi.KeptData // only administrators may discard, so others get their refusal here
+			var data inventory.KeptData // only administrators may discard, so others get their refusal here
 			if err := callPeer(c.Context(), http.MethodGet, "kept", nil, &data); err != nil {
 				return fmt.Errorf("delete kept data: %w", err)
 			}

@@ -21,11 +21,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/folder"
-	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/embedded"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume/mounts/mountwire"
 )
 
@@ -68,7 +68,7 @@ File locks hold between the mount and the pods. SQLite in WAL mode can only read
 			return err
 		}
 		job.Source, job.Shown = namespace+"/"+name, shownKey(namespace+"/"+name)
-		job.Route = adminapi.Prefix + "mounts/" + url.PathEscape(namespace) + "/" + url.PathEscape(name)
+		job.Route = adminwire.Prefix + "mounts/" + url.PathEscape(namespace) + "/" + url.PathEscape(name)
 		if snapshot {
 			job.Route, job.ReadOnly = job.Route+"?snapshot", true
 		} else if job.ReadOnly {
@@ -80,7 +80,7 @@ File locks hold between the mount and the pods. SQLite in WAL mode can only read
 		if claim, err := client.transfer().API.CoreV1().PersistentVolumeClaims(namespace).Get(c.Context(), name, metav1.GetOptions{}); err == nil {
 			if f := folder.StatusOf(claim); f.State == folder.Released && !snapshot {
 				fmt.Fprintf(c.ErrOrStderr(), "Warning: its project is down, and %s has the current data. Make changes there.\n",
-					cli.Printable(f.Peer+":"+f.Path))
+					printable.Line(f.Peer+":"+f.Path))
 			}
 		}
 		return runMount(c.Context(), job, c.OutOrStdout())

@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/duration"
 	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
@@ -117,7 +118,7 @@ func pointSubject(c *cobra.Command, arg string) (m alias.Match, _ error) {
 // parseMoment reads a time in the past, in the time zone of now unless it names one. A date alone is its last second.
 func parseMoment(text string, now time.Time) (time.Time, error) {
 	given := strings.TrimSpace(text)
-	if d, err := cli.ParseDuration(strings.TrimSuffix(given, " ago")); err == nil && d >= 0 {
+	if d, err := duration.Parse(strings.TrimSuffix(given, " ago")); err == nil && d >= 0 {
 		return now.Add(-d), nil
 	}
 	today, yesterday := now.Format(time.DateOnly), now.AddDate(0, 0, -1).Format(time.DateOnly)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/operation/promote"
 )
@@ -87,7 +88,7 @@ func describePromotion(out io.Writer, plan promote.Plan, now time.Time) {
 	if len(plan.Unpaused) > 0 {
 		fmt.Fprintf(out, "If %s is still on, its programs can go on writing to %s, and the volume will lack that.\n"+
 			"End them first: one that keeps a file open is terminated when the daemon starts again.\n",
-			plan.Peer, cli.Printable(strings.Join(plan.Unpaused, " and ")))
+			plan.Peer, printable.Line(strings.Join(plan.Unpaused, " and ")))
 	}
 	if plan.Unfenced {
 		warnOfNoLease(out, plan.Peer)

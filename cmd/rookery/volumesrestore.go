@@ -15,12 +15,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
 	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/kept"
 )
 
@@ -185,7 +185,7 @@ func (f *restoreFlags) qualifyClaims(id string) error {
 	if f.claim == "" {
 		return nil
 	}
-	var data adminapi.KeptData
+	var data inventory.KeptData
 	if err := callPeer(c.Context(), http.MethodGet, "kept", nil, &data); err != nil {
 		return err
 	}

@@ -19,9 +19,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -148,7 +150,7 @@ func (s synchronySwitch) set(ctx context.Context, v inventory.Volume, wanted lif
 func (s synchronySwitch) sayFolders(ctx context.Context, peer string, said map[string]bool) {
 	status, _ := s.status(ctx) // the wait goes on without it, as for a user who may not ask
 	for _, p := range status.Problems {
-		if strings.HasPrefix(p.ID, adminapi.PeerID(peer, "folder/"+s.namespace+"/")) && !said[p.What] {
+		if strings.HasPrefix(p.ID, adminwire.PeerID(peer, "folder/"+s.namespace+"/")) && !said[p.What] {
 			said[p.What] = true
 			printProblem(s.out, "", p)
 		}
@@ -232,7 +234,7 @@ func mirrorsOf(v inventory.Volume) (peers []string) {
 func describeSynchrony(v inventory.Volume) string {
 	text := v.Shown() + " is " + synchronyName(v)
 	if v.SynchronousWith != "" {
-		text += ", as " + cli.Printable(v.SynchronousWith) + " asks, with which it is used"
+		text += ", as " + printable.Line(v.SynchronousWith) + " asks, with which it is used"
 	}
 	switch mirrors := mirrorsOf(v); {
 	case v.Synchronous == "":

@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -74,7 +75,7 @@ func TestSwitchSynchrony(t *testing.T) {
 					return []inventory.Volume{volumeThatIs(states[0])}, nil
 				}
 				s.status = func(context.Context) (adminapi.Status, error) {
-					return adminapi.Status{Problems: []adminapi.Problem{
+					return adminapi.Status{Problems: []adminwire.Problem{
 						{ID: "peer/h1/folder/" + map[bool]string{true: "shop", false: "shopping"}[states[0] == " held"] + "/log/bind", What: "vim has it"},
 					}}, nil
 				}

@@ -22,9 +22,6 @@ import (
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
-// PortRange is a range of ports, both ends included.
-type PortRange = allocation.PortRange
-
 // Config says what a [Server] serves and over what. [New] copies it.
 type Config struct {
 	// Store holds every object, under /registry/. Required.
@@ -71,7 +68,7 @@ type Config struct {
 	// address of the first one is the API's own Service, `kubernetes`.
 	ServiceCIDRs []netip.Prefix
 	// NodePorts is where node ports come from. Default 30000 to 32767.
-	NodePorts PortRange
+	NodePorts allocation.PortRange
 	// APIPort is the port the peers serve the API on, for the `kubernetes` Service. Default 6443.
 	APIPort int
 
@@ -152,8 +149,8 @@ func (c Config) withDefaults() Config {
 	for i, cidr := range c.ServiceCIDRs {
 		c.ServiceCIDRs[i] = cidr.Masked()
 	}
-	if c.NodePorts == (PortRange{}) {
-		c.NodePorts = PortRange{First: 30000, Last: 32767}
+	if c.NodePorts == (allocation.PortRange{}) {
+		c.NodePorts = allocation.PortRange{First: 30000, Last: 32767}
 	}
 	setDefault(&c.ConsolePath, "/console/")
 	setDefault(&c.APIPort, 6443)

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/control/apiserver"
+	"github.com/rundigitalplatform/rookery/control/apiserver/allocation"
 	"github.com/rundigitalplatform/rookery/control/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -28,7 +29,7 @@ func TestServiceAddressesAreUnique(t *testing.T) {
 	store := raftstore.NewMemory()
 	small := func(c *apiserver.Config) {
 		c.ServiceCIDRs = []netip.Prefix{netip.MustParsePrefix("10.43.0.0/27")} // 30 addresses, one of them taken by Service kubernetes
-		c.NodePorts = apiserver.PortRange{First: 30000, Last: 30039}
+		c.NodePorts = allocation.PortRange{First: 30000, Last: 30039}
 	}
 	peers := []*peer{start(t, store, small), start(t, store, small)}
 	ctx := t.Context()

@@ -21,7 +21,7 @@ import (
 	"k8s.io/kubernetes/pkg/controller/deployment/util"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 )
 
@@ -177,7 +177,7 @@ func followsSource(ctx context.Context, api kubernetes.Interface, w metav1.Objec
 	if apierrors.IsNotFound(err) {
 		return false, nil
 	}
-	return err == nil && w.GetLabels()[delivery.SourceLabel] != "", err
+	return err == nil && w.GetLabels()[workloads.SourceLabel] != "", err
 }
 
 // covered tells whether the change of a workload to a revision belongs to an update that has a Checkpoint.

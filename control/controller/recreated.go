@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/delivery"
 	"github.com/rundigitalplatform/rookery/api/replica"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -60,7 +61,7 @@ type sourced struct {
 
 // sourceOf finds the Source of a claim: directly, through a Compose project, or through a StatefulSet.
 func (p *provisioner) sourceOf(ctx context.Context, claim *corev1.PersistentVolumeClaim) (sourced, error) {
-	if owner := claim.Labels[delivery.SourceLabel]; owner != "" {
+	if owner := claim.Labels[workloads.SourceLabel]; owner != "" {
 		return sourced{owner: owner}, nil
 	}
 	if claim.Labels[projectLabel] != "" {
@@ -74,13 +75,13 @@ func (p *provisioner) sourceOf(ctx context.Context, claim *corev1.PersistentVolu
 		}
 		return sourced{}, err
 	}
-	sets, err := p.client.AppsV1().StatefulSets(claim.Namespace).List(ctx, metav1.ListOptions{LabelSelector: delivery.SourceLabel})
+	sets, err := p.client.AppsV1().StatefulSets(claim.Namespace).List(ctx, metav1.ListOptions{LabelSelector: workloads.SourceLabel})
 	if err != nil {
 		return sourced{}, fmt.Errorf("list the StatefulSets of namespace %s: %w", claim.Namespace, err)
 	}
 	for _, set := range sets.Items {
 		if made, _ := madeBy(&set, claim.Name); made {
-			return sourced{set.Labels[delivery.SourceLabel], set.CreationTimestamp.Time}, nil
+			return sourced{set.Labels[workloads.SourceLabel], set.CreationTimestamp.Time}, nil
 		}
 	}
 	return sourced{}, nil

@@ -17,16 +17,17 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 func TestAClaimDoesNotStartEmptyBesideItsData(t *testing.T) {
-	const ofSource = ", labels: {" + delivery.SourceLabel + ": site}"
+	const ofSource = ", labels: {" + workloads.SourceLabel + ": site}"
 	now := time.Now()
 	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "default", Name: "db", Labels: map[string]string{delivery.SourceLabel: "site"}, CreationTimestamp: metav1.NewTime(now),
+		Namespace: "default", Name: "db", Labels: map[string]string{workloads.SourceLabel: "site"}, CreationTimestamp: metav1.NewTime(now),
 	}}
 	set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{*claimOf("data")}
 	var kept inventory.KeptData

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/control/rollout"
 )
@@ -72,7 +72,7 @@ func (s statefulUndoer) look(ctx context.Context, set *appsv1.StatefulSet) error
 	}
 	why := rollout.StatefulFailure(updated, time.Now())
 	if why == "" || !undoesItself(w) || set.Status.CurrentRevision == set.Status.UpdateRevision ||
-		set.Labels[delivery.SourceLabel] != "" || s.decides(ctx, w) { // a Source would write the template again
+		set.Labels[workloads.SourceLabel] != "" || s.decides(ctx, w) { // a Source would write the template again
 		return nil
 	}
 	history, err := s.checkpoints.History(ctx, checkpoint.Workload{Namespace: set.Namespace, Kind: w.Kind, Name: set.Name})

@@ -17,7 +17,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
@@ -35,7 +34,7 @@ const (
 type Network interface {
 	SetAddress(ctx context.Context, address netip.Addr) error
 	Use(ctx context.Context, backend string) error
-	SetPeers(ctx context.Context, peers []network.Peer) error
+	SetPeers(ctx context.Context, peers []overlay.Peer) error
 }
 
 // Records are the peers and the backend that the cluster wants. [cluster.Registry] has them.
@@ -174,7 +173,7 @@ func (k *Keeper) set(ctx context.Context, leaving departures) error {
 		return err
 	}
 	settings := k.cfg.Settings
-	var peers []network.Peer
+	var peers []overlay.Peer
 	was, routed, back := k.routed.Load(), map[string]bool{}, false
 	for _, r := range records {
 		if r.Name == k.cfg.Self || r.Witness {
@@ -196,9 +195,9 @@ func (k *Keeper) set(ctx context.Context, leaving departures) error {
 		if !known { // this daemon has just begun; what WireGuard has learnt is not overwritten
 			hidden = m.Hidden
 		}
-		peers = append(peers, network.Peer{
+		peers = append(peers, overlay.Peer{
 			Name: r.Name, Endpoint: at, Other: r.OtherAddress, PodCIDRs: settings.PeerCIDRs(r.PodCIDR),
-			WireGuardKey: network.Key(key), Port: m.WireGuardPort,
+			WireGuardKey: overlay.Key(key), Port: m.WireGuardPort,
 			Started: m.WireGuardStarted, Alive: routed[r.Name], Mirrors: r.Forms >= cluster.MirroredProbes,
 			Hidden: hidden, HiddenFrom: k.cfg.Meeting(r.Name).Undialled != "",
 			TunnelsClients: r.Forms >= cluster.TunnelledClients, AnswersDNS: m.State.Up() && !r.PredatesRestarts(),

@@ -15,7 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/clustertest"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
-	"github.com/rundigitalplatform/rookery/network"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -49,7 +49,7 @@ func TestDepartures(t *testing.T) {
 // machine is the network and the liveness of a peer.
 type machine struct {
 	mu      sync.Mutex
-	peers   []network.Peer
+	peers   []overlay.Peer
 	refuses error
 	dead    bool // h2 is
 	changed chan struct{}
@@ -66,7 +66,7 @@ func (m *machine) Alive(string) bool {
 	return !m.dead
 }
 
-func (m *machine) SetPeers(_ context.Context, peers []network.Peer) error {
+func (m *machine) SetPeers(_ context.Context, peers []overlay.Peer) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.peers = peers

@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/alert/notify"
 	"github.com/rundigitalplatform/rookery/admin/alert/plan"
 	"github.com/rundigitalplatform/rookery/admin/redact"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/delivery"
 )
 
@@ -41,7 +42,7 @@ type Config struct {
 	Roster  Roster
 	Console func() string // the address of this peer's
 	// Problems are those of the site; known is false until it was looked at.
-	Problems func() (all []adminapi.Problem, known bool)
+	Problems func() (all []adminwire.Problem, known bool)
 	// Sources are what the site follows, for the heartbeat.
 	Sources func() ([]*delivery.Source, error)
 	Leader  func() string // "": there is none
@@ -116,9 +117,9 @@ func (a *Alerts) quorumElsewhere(ctx context.Context) bool {
 }
 
 // Problems are what is wrong with alerts on this peer, from memory.
-func (a *Alerts) Problems() (all []adminapi.Problem) {
+func (a *Alerts) Problems() (all []adminwire.Problem) {
 	for _, t := range a.Troubles() {
-		all = append(all, adminapi.Problem{ID: t.ID, Severity: t.Severity, What: t.What, Do: t.Do, Patience: troublePatience})
+		all = append(all, adminwire.Problem{ID: t.ID, Severity: t.Severity, What: t.What, Do: t.Do, Patience: troublePatience})
 	}
 	return all
 }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // site has one other peer, in whose eyes the leader is in that state.
@@ -26,10 +27,10 @@ func (s site) RoundTrip(*http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
-func newAlerts(t *testing.T, s site, problems ...adminapi.Problem) *Alerts {
+func newAlerts(t *testing.T, s site, problems ...adminwire.Problem) *Alerts {
 	return New(Config{
 		Self: "h1", File: filepath.Join(t.TempDir(), "alerts.json"), Roster: s, Log: slog.New(slog.DiscardHandler),
-		Problems: func() ([]adminapi.Problem, bool) { return problems, true },
+		Problems: func() ([]adminwire.Problem, bool) { return problems, true },
 		Admin: func(peer string) (*adminapi.Client, error) {
 			return &adminapi.Client{Base: "https://" + peer, HTTP: &http.Client{Transport: s}}, nil
 		},
@@ -47,7 +48,7 @@ func TestQuorumElsewhereNeedsALivingLeader(t *testing.T) {
 }
 
 func TestProblemsLeaveTheSiteWithoutSecrets(t *testing.T) {
-	problem := adminapi.Problem{ID: "pod/db", What: "it ended with: no connection to postgres://shop:hunter2@db/shop"}
+	problem := adminwire.Problem{ID: "pod/db", What: "it ended with: no connection to postgres://shop:hunter2@db/shop"}
 	got, _ := newAlerts(t, site{}, problem).redacted()
 	if len(got) != 1 || strings.Contains(got[0].What, "hunter2") || !strings.HasPrefix(got[0].What, "it ended with") {
 		t.Errorf("%+v", got)

@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/keyring"
@@ -122,12 +122,12 @@ func (k *Keeper) keep(ctx context.Context, keys []string, last *atomic.Pointer[e
 func (k *Keeper) Leftover(err error) { k.leftover.Store(&err) }
 
 // Problems are what is wrong on this peer, from memory.
-func (k *Keeper) Problems() (all []adminapi.Problem) {
+func (k *Keeper) Problems() (all []adminwire.Problem) {
 	self, leader := k.cfg.Identity.Name(), k.cfg.Leader()
 	failed := func(part, what, do string, err *error) {
 		if err != nil && *err != nil {
-			problem := adminapi.OnPeer(self, part, adminapi.Warning, what+": "+(*err).Error(), do)
-			problem.Early = adminapi.Hidden
+			problem := adminwire.OnPeer(self, part, adminwire.Warning, what+": "+(*err).Error(), do)
+			problem.Early = adminwire.Hidden
 			all = append(all, problem)
 		}
 	}
@@ -141,7 +141,7 @@ func (k *Keeper) Problems() (all []adminapi.Problem) {
 		return all
 	}
 	if leader != "" { // else no write works, and that is told
-		do := "it is retried automatically; if this lasts, " + adminapi.ReadLog(self)
+		do := "it is retried automatically; if this lasts, " + adminwire.ReadLog(self)
 		failed("lan-ca/read", "the Secret of the LAN's CA cannot be read", do, k.unread.Load())
 		failed("lan-ca/write", "the CA of the LAN cannot be updated with the peers' addresses", do, k.untended.Load())
 	}
@@ -150,8 +150,8 @@ func (k *Keeper) Problems() (all []adminapi.Problem) {
 			new(fmt.Errorf("its lan-zone is %s, and the CA of the LAN is for %s", k.cfg.Zone, status.Scope)))
 	}
 	if status.Grown && leader == self {
-		all = append(all, adminapi.Problem{
-			ID: "cluster/lan-ca", Severity: adminapi.Remark,
+		all = append(all, adminwire.Problem{
+			ID: "cluster/lan-ca", Severity: adminwire.Remark,
 			What: "the CA of the LAN is now for " + status.Scope.String() +
 				"; devices that imported it earlier show a warning for the new names and addresses",
 			Do: "import it again on those devices: `rookery lan-ca` prints it",

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/api/sitewire"
@@ -19,18 +19,18 @@ import (
 )
 
 // Problems name this peer's services with a port that clients do not reach at some address.
-func (k *Keeper) Problems() []adminapi.Problem {
+func (k *Keeper) Problems() []adminwire.Problem {
 	found := *k.reporter.found.Load()
 	if len(found) == 0 {
 		return nil
 	}
 	all := append(k.siteProblems(found), k.nodePortProblems(found)...)
-	slices.SortFunc(all, func(a, b adminapi.Problem) int { return cmp.Compare(a.ID, b.ID) })
-	return slices.CompactFunc(all, func(a, b adminapi.Problem) bool { return a.ID == b.ID })
+	slices.SortFunc(all, func(a, b adminwire.Problem) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.CompactFunc(all, func(a, b adminwire.Problem) bool { return a.ID == b.ID })
 }
 
 // nodePortProblems are of the ports that a NodePort takes at the machine's address. Plex's 32400 is in their range.
-func (k *Keeper) nodePortProblems(found report) (all []adminapi.Problem) {
+func (k *Keeper) nodePortProblems(found report) (all []adminwire.Problem) {
 	others, _ := k.cfg.Informers.Services().Lister().List(labels.Everything()) // a cache has no errors
 	reported := found.reported()
 	for _, pod := range k.pods() {
@@ -41,11 +41,11 @@ func (k *Keeper) nodePortProblems(found report) (all []adminapi.Problem) {
 					continue
 				}
 				name := pod.Labels[compose.ServiceLabel]
-				p := adminapi.OnPeer(k.cfg.Self, fmt.Sprintf("node-port/%s/%s/%d", pod.Namespace, name, port.NodePort), adminapi.Warning,
+				p := adminwire.OnPeer(k.cfg.Self, fmt.Sprintf("node-port/%s/%s/%d", pod.Namespace, name, port.NodePort), adminwire.Warning,
 					fmt.Sprintf("service %s/%s listens at %s, but the machine's clients get the Service %s/%s, which has that NodePort",
 						pod.Namespace, name, taken, svc.Namespace, svc.Name),
 					fmt.Sprintf("give that Service another nodePort: `rookery -n %s edit service %s`", svc.Namespace, svc.Name))
-				p.Object = adminapi.Object{Kind: "Deployment", Namespace: pod.Namespace, Name: name}
+				p.Object = adminwire.Object{Kind: "Deployment", Namespace: pod.Namespace, Name: name}
 				all = append(all, p)
 			}
 		}
@@ -55,7 +55,7 @@ func (k *Keeper) nodePortProblems(found report) (all []adminapi.Problem) {
 
 // siteProblems are of the ports that do not answer at the site's address. Their clients have to use the machine's, and
 // lose them with it. A site without an address has a note of its own.
-func (k *Keeper) siteProblems(found report) (all []adminapi.Problem) {
+func (k *Keeper) siteProblems(found report) (all []adminwire.Problem) {
 	site := k.cfg.Site()
 	if len(site.Own) == 0 {
 		return nil
@@ -85,12 +85,12 @@ func (k *Keeper) siteProblems(found report) (all []adminapi.Problem) {
 	return all
 }
 
-func (k *Keeper) problem(pod *corev1.Pod, why, cure string) adminapi.Problem {
+func (k *Keeper) problem(pod *corev1.Pod, why, cure string) adminwire.Problem {
 	name := pod.Labels[compose.ServiceLabel]
-	p := adminapi.OnPeer(k.cfg.Self, "host-network/"+pod.Namespace+"/"+name, adminapi.Remark,
+	p := adminwire.OnPeer(k.cfg.Self, "host-network/"+pod.Namespace+"/"+name, adminwire.Remark,
 		fmt.Sprintf("service %s/%s has ports that do not answer at the site's address, so their clients would lose it "+
 			"with this machine: %s", pod.Namespace, name, why), cure)
-	p.Object, p.LostWith = adminapi.Object{Kind: "Deployment", Namespace: pod.Namespace, Name: name}, k.cfg.Self
+	p.Object, p.LostWith = adminwire.Object{Kind: "Deployment", Namespace: pod.Namespace, Name: name}, k.cfg.Self
 	return p
 }
 

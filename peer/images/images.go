@@ -11,6 +11,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/node/placement"
@@ -59,16 +60,16 @@ type Agent interface {
 func List(self string, agent Agent) func(context.Context) []adminapi.Image {
 	return func(ctx context.Context) (out []adminapi.Image) {
 		all, uses := agent.Images(ctx)
-		byID, next := map[string][]adminapi.ImageUse{}, map[string][]string{}
+		byID, next := map[string][]adminwire.ImageUse{}, map[string][]string{}
 		for _, use := range uses {
 			if use.Next {
 				next[use.ID] = append(next[use.ID], use.Workload)
 			}
 			if use.ID != "" {
-				byID[use.ID] = append(byID[use.ID], adminapi.ImageUse(use.Use))
+				byID[use.ID] = append(byID[use.ID], adminwire.ImageUse(use.Use))
 			} else {
 				out = append(out, adminapi.Image{
-					Uses: []adminapi.ImageUse{adminapi.ImageUse(use.Use)}, Missing: map[string]string{self: use.Why},
+					Uses: []adminwire.ImageUse{adminwire.ImageUse(use.Use)}, Missing: map[string]string{self: use.Why},
 				})
 			}
 		}

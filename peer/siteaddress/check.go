@@ -10,7 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/published"
 	"github.com/rundigitalplatform/rookery/api/sitewire"
 	"github.com/rundigitalplatform/rookery/network/announce"
@@ -83,11 +83,11 @@ func has(s *corev1.Service, addr netip.Addr) bool {
 
 // Problems are those of the addresses of this peer's setting. occupied is [announce.Announcer.Occupied], and own
 // is [announce.Announcer.Report].
-func (k *Keeper) Problems(occupied []announce.Conflict, own *sitewire.Report) (all []adminapi.Problem) {
+func (k *Keeper) Problems(occupied []announce.Conflict, own *sitewire.Report) (all []adminwire.Problem) {
 	for _, addr := range k.cfg.Addresses {
 		if what, do := k.trouble(addr, occupied, own); what != "" {
-			problem := adminapi.OnPeer(k.cfg.Self, "site-address/"+addr.String(), adminapi.Warning, what, do)
-			problem.Early = adminapi.Hidden // peers start, and restart one by one for a new setting
+			problem := adminwire.OnPeer(k.cfg.Self, "site-address/"+addr.String(), adminwire.Warning, what, do)
+			problem.Early = adminwire.Hidden // peers start, and restart one by one for a new setting
 			all = append(all, problem)
 		}
 	}

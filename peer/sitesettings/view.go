@@ -119,7 +119,7 @@ func (s snapshot) difference(d siteconfig.Definition) string {
 // turnsTime is how long the peers may take to restart one after the other before that is a problem.
 const turnsTime = 10 * time.Minute
 
-func (s snapshot) problems() (all []adminapi.Problem) {
+func (s snapshot) problems() (all []adminwire.Problem) {
 	var differences []string
 	for _, d := range s.definitions {
 		if text := s.difference(d); text != "" {
@@ -127,8 +127,8 @@ func (s snapshot) problems() (all []adminapi.Problem) {
 		}
 	}
 	if len(differences) > 0 {
-		all = append(all, adminapi.Problem{
-			ID: "settings/differ", Severity: adminapi.Remark,
+		all = append(all, adminwire.Problem{
+			ID: "settings/differ", Severity: adminwire.Remark,
 			What: "the peers' own configuration makes these settings differ: " + strings.Join(differences, ", "),
 			Do: "unless that is meant, remove them from the peers' files and flags, and store one value with " +
 				"`rookery settings set KEY=VALUE`",
@@ -140,13 +140,13 @@ func (s snapshot) problems() (all []adminapi.Problem) {
 	return all
 }
 
-func (p peerRecord) problems(site siteconfig.Record) []adminapi.Problem {
-	problem := func(what, do string, patience time.Duration) []adminapi.Problem {
-		found := adminapi.OnPeer(p.info.Name, "settings", adminapi.Warning, what, do)
+func (p peerRecord) problems(site siteconfig.Record) []adminwire.Problem {
+	problem := func(what, do string, patience time.Duration) []adminwire.Problem {
+		found := adminwire.OnPeer(p.info.Name, "settings", adminwire.Warning, what, do)
 		if patience > 0 {
-			found.Patience, found.Early = patience, adminapi.Hidden
+			found.Patience, found.Early = patience, adminwire.Hidden
 		}
-		return []adminapi.Problem{found}
+		return []adminwire.Problem{found}
 	}
 	switch state := p.state(site.Serial); {
 	case state == adminwire.SettingsIgnored && len(site.Values) > 0:
@@ -156,7 +156,7 @@ func (p peerRecord) problems(site siteconfig.Record) []adminapi.Problem {
 		return problem("the site's settings are not applied, because the daemon cannot restart by itself: "+p.Blocked,
 			"correct its configuration, as `rookery check` there shows, and restart its daemon", 0)
 	case state == adminwire.SettingsPending:
-		return problem("the site's settings are not applied yet", adminapi.ReadLog(p.info.Name), turnsTime)
+		return problem("the site's settings are not applied yet", adminwire.ReadLog(p.info.Name), turnsTime)
 	case state == adminwire.SettingsApplied && len(p.Unused) > 0:
 		keys := slices.Sorted(maps.Keys(p.Unused))
 		reasons := slices.Compact(slices.Sorted(maps.Values(p.Unused)))
@@ -167,7 +167,7 @@ func (p peerRecord) problems(site siteconfig.Record) []adminapi.Problem {
 }
 
 // Problems are, from memory, what keeps this peer from following the settings; on the leader also those of all peers.
-func (k *Keeper) Problems() (all []adminapi.Problem) {
+func (k *Keeper) Problems() (all []adminwire.Problem) {
 	k.mu.Lock()
 	err := k.err
 	k.mu.Unlock()
@@ -176,9 +176,9 @@ func (k *Keeper) Problems() (all []adminapi.Problem) {
 		all, err = s.problems(), cmp.Or(err, unread)
 	}
 	if err != nil && k.cfg.Leader() != "" && !toldElsewhere(err) {
-		stuck := adminapi.OnPeer(k.cfg.Self, "settings/stuck", adminapi.Warning,
-			"the site's settings are not followed, or its own are not backed up: "+err.Error(), adminapi.ReadLog(k.cfg.Self))
-		stuck.Patience, stuck.Early = time.Minute, adminapi.Hidden
+		stuck := adminwire.OnPeer(k.cfg.Self, "settings/stuck", adminwire.Warning,
+			"the site's settings are not followed, or its own are not backed up: "+err.Error(), adminwire.ReadLog(k.cfg.Self))
+		stuck.Patience, stuck.Early = time.Minute, adminwire.Hidden
 		all = append(all, stuck)
 	}
 	return all

@@ -11,17 +11,17 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup"
 	"github.com/rundigitalplatform/rookery/admin/backup/take"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/operation/claims"
 )
 
 // ForBackup are listed volumes as a backup names them. One that has never had files is left out. Those of
 // one kind and peer follow each other, as package session requires.
-func ForBackup(listed []adminapi.Volume) (all []backup.Volume) {
-	for _, v := range slices.SortedStableFunc(slices.Values(listed), func(a, b adminapi.Volume) int {
+func ForBackup(listed []inventory.Volume) (all []backup.Volume) {
+	for _, v := range slices.SortedStableFunc(slices.Values(listed), func(a, b inventory.Volume) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Peer, b.Peer))
 	}) {
 		if !v.Importing && !claims.Staging(v.Claim) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // helps is how long advice may take to end its problem.
@@ -25,7 +25,7 @@ var commands = map[*regexp.Regexp]func(p *Peer, args []string) error{
 }
 
 // commandOf returns what a problem advises to type on a peer; nil: nothing that the simulation can.
-func commandOf(problem adminapi.Problem, p *Peer) (command func() error) {
+func commandOf(problem adminwire.Problem, p *Peer) (command func() error) {
 	first := len(problem.Do)
 	for pattern, run := range commands {
 		if at := pattern.FindStringIndex(problem.Do); at != nil && at[0] < first {
@@ -40,7 +40,7 @@ func commandOf(problem adminapi.Problem, p *Peer) (command func() error) {
 func (p *Peer) FollowAdvice() bool {
 	s := p.site
 	status, err := p.Status()
-	i := slices.IndexFunc(status.Problems, func(problem adminapi.Problem) bool { return commandOf(problem, p) != nil })
+	i := slices.IndexFunc(status.Problems, func(problem adminwire.Problem) bool { return commandOf(problem, p) != nil })
 	if err != nil || i < 0 {
 		return false
 	}
@@ -52,7 +52,7 @@ func (p *Peer) FollowAdvice() bool {
 	refused := commandOf(problem, p)()
 	s.Await(helps, "the advice to help", func() error {
 		now, err := p.Status()
-		same := slices.IndexFunc(now.Problems, func(other adminapi.Problem) bool { return other.ID == problem.ID })
+		same := slices.IndexFunc(now.Problems, func(other adminwire.Problem) bool { return other.ID == problem.ID })
 		if err == nil && same >= 0 && commandOf(now.Problems[same], p) != nil {
 			err = lateError(func() string {
 				return fmt.Sprintf("the command has returned %v, and the advice stands:\n%s\n%s", refused, list(now.Problems[same:same+1]),

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 func (p *Peer) annotateClaim(claim, annotations string) {
@@ -58,7 +58,7 @@ func TestADeletedClaimComesBack(t *testing.T) {
 				c.Kube.CoreV1().PersistentVolumeClaims(namespace).Delete(ctx, notes, metav1.DeleteOptions{}))
 		}))
 		time.Sleep(time.Minute)
-		kept, err := ask(user, func(ctx context.Context, c *Client) (adminapi.KeptData, error) { return c.Admin.Kept(ctx) })
+		kept, err := ask(user, func(ctx context.Context, c *Client) (inventory.KeptData, error) { return c.Admin.Kept(ctx) })
 		s.Must(errors.Join(err, is(len(kept.Items), 1)))
 		s.Must(is(kept.Items[0].Reason, "deleted"))
 		s.Must(user.verb("volumes restore "+kept.Items[0].ID, func(ctx context.Context, c *Client) error {

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/lan"
 )
@@ -83,7 +84,7 @@ func (c *Client) Post(ctx context.Context, path string, body, into any) error {
 }
 
 func (c *Client) call(ctx context.Context, method, path string, body, into any) error {
-	return peerhttp.At(c.Admin.Base, c.Admin.HTTP).Call(ctx, method, adminapi.Prefix+path, body, into)
+	return peerhttp.At(c.Admin.Base, c.Admin.HTTP).Call(ctx, method, adminwire.Prefix+path, body, into)
 }
 
 // Apply is `kubectl apply --server-side`, in the default namespace.

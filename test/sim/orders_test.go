@@ -14,10 +14,10 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // composed makes a Deployment that of a Compose service, whose pods have their number in the variable REPLICA.
@@ -176,7 +176,7 @@ func TestTheVolumeOfAStoppedServiceFailsOver(t *testing.T) {
 		primary.CutPower()
 		other := s.Others(primary)[0]
 		s.Await(time.Minute, "another primary", func() error {
-			all, err := ask(other, func(ctx context.Context, c *Client) ([]adminapi.Volume, error) { return c.Admin.Volumes(ctx) })
+			all, err := ask(other, func(ctx context.Context, c *Client) ([]inventory.Volume, error) { return c.Admin.Volumes(ctx) })
 			if err == nil && all[0].Peer == primary.Name {
 				err = fmt.Errorf("it is %+v", all[0])
 			}

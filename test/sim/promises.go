@@ -11,7 +11,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
@@ -53,7 +53,7 @@ func (s *Site) AwaitProtected() {
 	s.AwaitHealthy()
 }
 
-func list(problems []adminapi.Problem) string {
+func list(problems []adminwire.Problem) string {
 	var text strings.Builder
 	for _, p := range problems {
 		fmt.Fprintf(&text, "    [%s] %s\n        what to do: %s\n", p.ID, p.What, p.Do)
@@ -114,7 +114,7 @@ func (s *Site) CheckKept() {
 				}
 			}
 			s.Await(time.Minute, "the lost writes of "+j.claim+" to be listed", func() error {
-				kept, err := ask(holder, func(ctx context.Context, c *Client) (adminapi.KeptData, error) { return c.Admin.Kept(ctx) })
+				kept, err := ask(holder, func(ctx context.Context, c *Client) (inventory.KeptData, error) { return c.Admin.Kept(ctx) })
 				if err == nil && !slices.ContainsFunc(kept.Items, func(k inventory.Kept) bool { return k.Claim == namespace+"/"+j.claim }) {
 					err = fmt.Errorf("the kept data is %+v", kept)
 				}
@@ -125,7 +125,7 @@ func (s *Site) CheckKept() {
 }
 
 // firstProblem is err, or else the problems as one; nil if there are none.
-func firstProblem(problems []adminapi.Problem, err error) error {
+func firstProblem(problems []adminwire.Problem, err error) error {
 	if err == nil && len(problems) > 0 {
 		return errors.New("\n" + list(problems))
 	}

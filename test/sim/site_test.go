@@ -15,7 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/durable"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -241,7 +241,7 @@ func TestAHealthySiteIsQuiet(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		s.AwaitHealthy()
-		raised, err := ask(s.Leader(), func(ctx context.Context, c *Client) ([]adminapi.Problem, error) { return c.Admin.ProblemHistory(ctx) })
+		raised, err := ask(s.Leader(), func(ctx context.Context, c *Client) ([]adminwire.Problem, error) { return c.Admin.ProblemHistory(ctx) })
 		s.Must(firstProblem(raised, err))
 	})
 }

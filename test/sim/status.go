@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // noticed is how long `status` may take to tell of a fault. Some problems are hidden for half a minute, while they may
@@ -62,12 +62,12 @@ func (s *Site) wrongSince(since time.Time) string {
 }
 
 // names tells whether some problems name a fault of the peer. Of a peer that is out of reach, that is all there is to know.
-func (p *Peer) names(k kind, problems []adminapi.Problem) bool {
+func (p *Peer) names(k kind, problems []adminwire.Problem) bool {
 	words := map[kind][]string{diskFull: {"disk"}, noEngine: {"Podman"}}[k]
 	if p.has(stopped, shutDown, crashed, stalled, powerless, blackout, unplugged, unlinked) {
 		words = nil
 	}
-	return k == slow || k == unlinked || k == noPool || slices.ContainsFunc(problems, func(problem adminapi.Problem) bool {
+	return k == slow || k == unlinked || k == noPool || slices.ContainsFunc(problems, func(problem adminwire.Problem) bool {
 		lacks := func(word string) bool { return !strings.Contains(problem.What+problem.Story, word) }
 		return !lacks(p.Name) && !slices.ContainsFunc(words, lacks)
 	})

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -40,7 +40,7 @@ func awaitMirror(user *Peer, within time.Duration) (mirror *Peer) {
 func (p *Peer) awaitProblem(words string) {
 	p.site.Await(noticed, fmt.Sprintf("a problem with %q", words), func() error {
 		status, err := p.Status()
-		if !slices.ContainsFunc(status.Problems, func(p adminapi.Problem) bool { return strings.Contains(p.What+p.Story, words) }) {
+		if !slices.ContainsFunc(status.Problems, func(p adminwire.Problem) bool { return strings.Contains(p.What+p.Story, words) }) {
 			return fmt.Errorf("there are these (%v):\n%s", err, list(status.Problems))
 		}
 		return nil

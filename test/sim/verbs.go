@@ -22,6 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/machine"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/operation/promote"
 )
 
@@ -134,9 +135,9 @@ func (p *Peer) Status() (adminapi.Status, error) {
 
 // CopyOf returns the peer that has the first copy of a claim's volume.
 func (p *Peer) CopyOf(claim string) *Peer {
-	all, err := ask(p, func(ctx context.Context, c *Client) ([]adminapi.Volume, error) { return c.Admin.Volumes(ctx) })
+	all, err := ask(p, func(ctx context.Context, c *Client) ([]inventory.Volume, error) { return c.Admin.Volumes(ctx) })
 	p.site.Must(err)
-	i := slices.IndexFunc(all, func(v adminapi.Volume) bool { return v.Claim == namespace+"/"+claim && len(v.Copies) > 0 })
+	i := slices.IndexFunc(all, func(v inventory.Volume) bool { return v.Claim == namespace+"/"+claim && len(v.Copies) > 0 })
 	if i < 0 {
 		p.site.Fatalf("there is no copy of a claim %q", claim)
 	}

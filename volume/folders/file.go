@@ -50,7 +50,7 @@ func (w *worker) withPair(do func(filesync.Pair) error) error {
 	if err := w.at(func(p place) error { failed = do(p.pair(ownFiles{w.Manager})); return nil }); err != nil {
 		return fmt.Errorf("%w. If its project was moved, run `rookery compose -p %s up -d` there", err, w.record.Namespace)
 	}
-	if errors.Is(failed, filesync.ErrBusy) {
+	if errors.Is(failed, fileops.ErrChanged) {
 		failed = errors.New("it is written to without a pause, and so cannot be copied: stop what writes to it")
 	}
 	return errors.Join(failed, w.record.save())
@@ -60,7 +60,7 @@ func (w *worker) withPair(do func(filesync.Pair) error) error {
 func (w *worker) attachFile(ctx context.Context, claim *v1.PersistentVolumeClaim, pair filesync.Pair) error {
 	r := w.record
 	err := w.syncFile(ctx, claim, pair)
-	busy := errors.Is(err, filesync.ErrBusy) && !r.Base.Seeded
+	busy := errors.Is(err, fileops.ErrChanged) && !r.Base.Seeded
 	if busy {
 		if user, _, unlisted := w.users(ctx, r); user == "" {
 			return cmp.Or(unlisted, err)
@@ -127,7 +127,7 @@ func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim, 
 		pair.Replacing = func(ctx context.Context, hash string) error { return w.snapshotFile(ctx, claim, hash) }
 	}
 	for began := time.Now(); ; {
-		if r.Base, err = pair.Sync(ctx, r.Base); !errors.Is(err, filesync.ErrBusy) || time.Since(began) > time.Second {
+		if r.Base, err = pair.Sync(ctx, r.Base); !errors.Is(err, fileops.ErrChanged) || time.Since(began) > time.Second {
 			break
 		}
 	}

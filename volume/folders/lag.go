@@ -74,7 +74,7 @@ func (w *worker) followFile(ctx context.Context, claim *v1.PersistentVolumeClaim
 	}
 	if !mount || !behind && !w.mounted {
 		switch err := w.syncFile(ctx, claim, pair); {
-		case behind && errors.Is(err, filesync.ErrBusy):
+		case behind && errors.Is(err, fileops.ErrChanged):
 			w.writes = busyWrites
 		case behind && err != nil:
 			return errors.Join(err, w.mountFile())
@@ -97,7 +97,7 @@ func (w *worker) followHidden(ctx context.Context, pair filesync.Pair, behind bo
 		return err
 	}
 	pair.VolumeWins, w.copied = true, time.Now()
-	if r.Base, err = pair.Sync(ctx, r.Base); errors.Is(err, filesync.ErrBusy) {
+	if r.Base, err = pair.Sync(ctx, r.Base); errors.Is(err, fileops.ErrChanged) {
 		return nil
 	}
 	return err

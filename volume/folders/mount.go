@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/api/folder"
+	"github.com/rundigitalplatform/rookery/internal/seal"
 	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
@@ -102,7 +103,7 @@ func (m mount) bindStaged() error {
 }
 
 func (m mount) seal() error {
-	return cmp.Or(m.detachAbove(folder.SealType), m.record.Point().Seal())
+	return cmp.Or(m.detachAbove(seal.Type), m.record.Point().Seal())
 }
 
 func (m mount) unbind() error { return m.detachAbove("") }

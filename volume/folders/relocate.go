@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/volume/folders/filesync"
 )
@@ -97,7 +97,7 @@ func (w *worker) retire(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 		return e.Namespace != r.Namespace && folder.Overlap(e.Path, r.Path)
 	})
 	// Such a file, a certificate for one, is the machine's own.
-	shared = shared || r.File && !r.Written && filepath.IsAbs(claim.Annotations[compose.SourceAnnotation])
+	shared = shared || r.File && !r.Written && filepath.IsAbs(claim.Annotations[alias.SourceAnnotation])
 	w.disarmSeal()
 	err = w.directory(func(d directory) error {
 		switch {

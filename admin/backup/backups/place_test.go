@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
 )
@@ -25,7 +25,7 @@ func TestBackupsStayOutsideWhatTheySave(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Unmount(live, 0)
-	for want, changes := range map[string][]adminapi.BackupChange{
+	for want, changes := range map[string][]adminwire.BackupChange{
 		"is in the data directory": {{To: data}, {To: "h2:" + link + "/backups"}},
 		"is in the live folder":    {{To: "h2:" + live + "/backups"}, {To: t.TempDir(), Restic: new(live + "/restic")}},
 	} {

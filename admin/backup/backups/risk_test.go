@@ -11,8 +11,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 )
 
@@ -61,7 +61,7 @@ func TestRisk(t *testing.T) {
 func TestARiskIsToldAtOnceAndInTheStatus(t *testing.T) {
 	w := newWorld(t, schedule.Settings{})
 	w.sites["h2"].cfg.DataDir = t.TempDir()
-	s, err := w.on("h1").ChangeBackupSchedule(t.Context(), adminapi.BackupChange{To: "h2:" + t.TempDir(), Key: []byte("correct horse")})
+	s, err := w.on("h1").ChangeBackupSchedule(t.Context(), adminwire.BackupChange{To: "h2:" + t.TempDir(), Key: []byte("correct horse")})
 	if err != nil || !strings.Contains(fmt.Sprint(s.Warnings), "is lost") {
 		t.Errorf("%+v, %v", s, err)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup"
 	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster/keyring"
 	"github.com/rundigitalplatform/rookery/internal/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/testing/poll"
@@ -101,7 +102,7 @@ func TestWalk(t *testing.T) {
 	}
 	stop := w.lead(t, "h1")
 	defer func() { stop() }()
-	change := adminapi.BackupChange{To: dirs[0], Key: keys[0], Keep: new(2)}
+	change := adminwire.BackupChange{To: dirs[0], Key: keys[0], Keep: new(2)}
 	for step := range 40 {
 		before := files()
 		s, err := w.on(peer()).ChangeBackupSchedule(ctx, change)
@@ -121,7 +122,7 @@ func TestWalk(t *testing.T) {
 		}
 		opensAll(t, w.sites[peer()])
 		dir := dirs[dice.IntN(2)]
-		change = []adminapi.BackupChange{
+		change = []adminwire.BackupChange{
 			{To: dir}, {To: peer() + ":" + dir}, {Key: keys[dice.IntN(3)]}, {Off: new(!s.Off)}, {Off: new(false), Now: true},
 			{Keep: new(2 + dice.IntN(3))},
 		}[dice.IntN(6)]
@@ -152,7 +153,7 @@ func opensAll(t *testing.T, site *Site) {
 func TestAMistakeChangesNothing(t *testing.T) {
 	w, dir, key := newWorld(t, schedule.Settings{}), t.TempDir(), []byte("correct horse")
 	w.muxes["h3"] = http.NewServeMux()
-	for want, change := range map[string]adminapi.BackupChange{
+	for want, change := range map[string]adminwire.BackupChange{
 		"name a destination":       {Keep: new(3)},
 		"no backup schedule":       {Now: true},
 		"give a passphrase":        {To: dir},
@@ -178,7 +179,7 @@ func TestAMistakeChangesNothing(t *testing.T) {
 func TestTheScheduleGoesBeforeTheConfiguration(t *testing.T) {
 	own := schedule.Settings{To: "/mnt/old", Every: time.Hour, Keep: 90}
 	w := newWorld(t, own)
-	s, err := w.on("h1").ChangeBackupSchedule(t.Context(), adminapi.BackupChange{To: "h2:" + t.TempDir(), Key: []byte("correct horse")})
+	s, err := w.on("h1").ChangeBackupSchedule(t.Context(), adminwire.BackupChange{To: "h2:" + t.TempDir(), Key: []byte("correct horse")})
 	if err != nil || !s.Site || s.Keep != 90 || !strings.Contains(fmt.Sprint(s.Warnings), "not moved from /mnt/old") {
 		t.Errorf("%+v, %v", s, err)
 	}
@@ -217,7 +218,7 @@ func TestBackupToWithoutAKeyFileIsEncrypted(t *testing.T) {
 		if to, err := w.sites["h3"].Settings(); err != nil || to.KeyUnshown != unshown {
 			t.Errorf("unshown: %t, want %t: %v", to.KeyUnshown, unshown, err)
 		}
-		if _, err := w.on("h2").ChangeBackupSchedule(ctx, adminapi.BackupChange{KeyShown: true}); err != nil {
+		if _, err := w.on("h2").ChangeBackupSchedule(ctx, adminwire.BackupChange{KeyShown: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -265,13 +266,13 @@ func TestUnsaved(t *testing.T) {
 		age  time.Duration
 		want string
 	}{
-		{schedule.Settings{}, time.Hour, adminapi.Remark},
-		{schedule.Settings{}, 2 * grace, adminapi.Warning},
-		{schedule.Settings{To: "/mnt"}, 2 * grace, adminapi.Remark},
+		{schedule.Settings{}, time.Hour, adminwire.Remark},
+		{schedule.Settings{}, 2 * grace, adminwire.Warning},
+		{schedule.Settings{To: "/mnt"}, 2 * grace, adminwire.Remark},
 		{schedule.Settings{To: "/mnt", Volumes: true}, 2 * grace, ""},
 		{schedule.Settings{Off: true}, 2 * grace, ""},
 	} {
-		if got := append(Unsaved(tt.to, []*v1.PersistentVolume{pv}, time.Now().Add(tt.age)), adminapi.Problem{}); got[0].Severity != tt.want {
+		if got := append(Unsaved(tt.to, []*v1.PersistentVolume{pv}, time.Now().Add(tt.age)), adminwire.Problem{}); got[0].Severity != tt.want {
 			t.Errorf("%+v: %+v", tt, got)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status"
 	"github.com/rundigitalplatform/rookery/admin/status/monitor"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/sitewire"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
@@ -107,8 +108,8 @@ type Parts struct {
 	FullLeader func() bool
 	// BacksUpVolumes is that of [status.Objects].
 	BacksUpVolumes func() bool
-	Volumes        func(context.Context) []adminapi.Problem
-	SelfChecks     func(ctx context.Context, thorough bool) []adminapi.Problem
+	Volumes        func(context.Context) []adminwire.Problem
+	SelfChecks     func(ctx context.Context, thorough bool) []adminwire.Problem
 }
 
 // Config is where the facts come from; all of it is required.

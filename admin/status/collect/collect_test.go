@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster/clustertest"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/network"
@@ -42,8 +43,8 @@ func (stuck) Hanging() map[string]error                  { return nil }
 
 type judge struct{}
 
-func (judge) Status(context.Context) (problems, remarks []adminapi.Problem) {
-	return []adminapi.Problem{{ID: "judged"}}, nil
+func (judge) Status(context.Context) (problems, remarks []adminwire.Problem) {
+	return []adminwire.Problem{{ID: "judged"}}, nil
 }
 
 func newStuck(t *testing.T) *Collector {
@@ -54,7 +55,7 @@ func newStuck(t *testing.T) *Collector {
 		Parts: Parts{
 			Ping: hang, Backend: clustertest.Records{}.Backend, Fenced: func() bool { return false },
 			Unrouted: func() string { return "" }, Refusals: func() apiserver.Refusals { return apiserver.Refusals{} },
-			SelfChecks: func(context.Context, bool) []adminapi.Problem { return []adminapi.Problem{{ID: "found"}} },
+			SelfChecks: func(context.Context, bool) []adminwire.Problem { return []adminwire.Problem{{ID: "found"}} },
 		},
 	})
 }
@@ -76,7 +77,7 @@ func TestStatusAnswersInTimeWhileAllHangs(t *testing.T) {
 func TestOwnProblemsAreFoundInTimeWhileAllHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newStuck(t).Own(t.Context(), false)
-		found := slices.ContainsFunc(r.Problems, func(p adminapi.Problem) bool { return p.ID == "found" })
+		found := slices.ContainsFunc(r.Problems, func(p adminwire.Problem) bool { return p.ID == "found" })
 		if r.Running > 3*time.Second || !found || len(r.Problems) < 2 {
 			t.Errorf("%+v", r)
 		}

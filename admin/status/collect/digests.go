@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status/monitor"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 // digest is that of this peer's state at a revision; zero if it does not have that one. At rest it costs nothing.
@@ -26,7 +26,7 @@ func (c *Collector) digest(revision int64) monitor.Digest {
 
 // diverged are the peers that have another state than this one had at the same revision, or a revision that
 // was never committed. Raft cannot see that: it happens when two machines have led under one name.
-func (c *Collector) diverged(ctx context.Context, theirs map[string]monitor.Digest) (all []adminapi.Problem) {
+func (c *Collector) diverged(ctx context.Context, theirs map[string]monitor.Digest) (all []adminwire.Problem) {
 	for _, peer := range slices.Sorted(maps.Keys(theirs)) {
 		d := theirs[peer]
 		if d.Revision == 0 {
@@ -34,8 +34,8 @@ func (c *Collector) diverged(ctx context.Context, theirs map[string]monitor.Dige
 		}
 		ahead := d.Revision > c.cfg.Store.Revision() && c.hasQuorum(ctx) && d.Revision > c.cfg.Store.Revision() // after a Sync
 		if own := c.digest(d.Revision); ahead || own.Sum != "" && own != d {
-			all = append(all, adminapi.Problem{
-				ID: adminapi.PeerID(peer, "diverged"), Severity: adminapi.Critical,
+			all = append(all, adminwire.Problem{
+				ID: adminwire.PeerID(peer, "diverged"), Severity: adminwire.Critical,
 				What: fmt.Sprintf("the cluster state on peer %s differs from that on %s, possibly because of a cloned machine",
 					peer, c.cfg.Daemon.Name),
 				Do: fmt.Sprintf("stop rookery on %s, move the folder raft out of its data directory, and start it again: "+

@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status"
 	"github.com/rundigitalplatform/rookery/admin/status/monitor"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/network/ingress"
 )
@@ -98,7 +99,7 @@ func (c *Collector) addressFacts() status.Address {
 }
 
 // publicPorts are the ports that are open at this peer's public address although nobody asked for it.
-func (c *Collector) publicPorts(pods []*corev1.Pod) []adminapi.Problem {
+func (c *Collector) publicPorts(pods []*corev1.Pod) []adminwire.Problem {
 	self := c.cfg.Daemon.Name
 	services, _ := c.cfg.Informers.Core().V1().Services().Lister().List(labels.Everything()) // a cache has no errors
 	services = slices.DeleteFunc(services, status.ChoosesItsAddresses)
@@ -117,8 +118,8 @@ func (c *Collector) publicPorts(pods []*corev1.Pod) []adminapi.Problem {
 }
 
 // Shared is what any peer can see.
-func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]adminapi.Problem, bool) {
-	var volumes []adminapi.Problem
+func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]adminwire.Problem, bool) {
+	var volumes []adminwire.Problem
 	var asking sync.WaitGroup
 	asking.Go(func() { volumes = c.cfg.Parts.Volumes(ctx) })
 	quorum := c.hasQuorum(ctx)
@@ -143,10 +144,10 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 		found = append(found, c.diverged(ctx, h.Digests)...)
 	}
 	if err != nil {
-		found = append(found, adminapi.Problem{
-			ID: "cluster/objects", Early: adminapi.Hidden,
+		found = append(found, adminwire.Problem{
+			ID: "cluster/objects", Early: adminwire.Hidden,
 			What: fmt.Sprintf("not all objects can be read on %s: %v", c.cfg.Daemon.Name, err),
-			Do:   adminapi.ReadLog(c.cfg.Daemon.Name),
+			Do:   adminwire.ReadLog(c.cfg.Daemon.Name),
 		})
 	}
 	asking.Wait()

@@ -16,18 +16,19 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status"
 	"github.com/rundigitalplatform/rookery/admin/status/netcheck"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/alias"
 )
 
 // Judge knows the problems of the site. [monitor.Monitor] is one.
 type Judge interface {
-	Status(ctx context.Context) (problems, remarks []adminapi.Problem)
+	Status(ctx context.Context) (problems, remarks []adminwire.Problem)
 }
 
 // Status sums up what this peer knows; it works without quorum too.
 func (c *Collector) Status(ctx context.Context, judge Judge) adminapi.Status {
 	var asking sync.WaitGroup
-	var problems, remarks []adminapi.Problem
+	var problems, remarks []adminwire.Problem
 	var engine string
 	asking.Go(func() { problems, remarks = judge.Status(ctx) })
 	asking.Go(func() { engine, _ = c.engineStatus(ctx) })
@@ -46,7 +47,7 @@ func (c *Collector) Status(ctx context.Context, judge Judge) adminapi.Status {
 	asking.Wait()
 	s.Engine, s.Problems, s.Remarks = engine, problems, remarks
 	for _, p := range (status.Facts{Status: adminapi.Status{Peer: s.Peer}, State: unread}).Own() {
-		if !slices.ContainsFunc(s.Problems, func(judged adminapi.Problem) bool { return judged.ID == p.ID }) {
+		if !slices.ContainsFunc(s.Problems, func(judged adminwire.Problem) bool { return judged.ID == p.ID }) {
 			s.Problems = append(s.Problems, p.WithObject())
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/status"
 	"github.com/rundigitalplatform/rookery/api/compose"
-	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 )
 
 // listUnfinishedProjects asks each namespace by name, since a list would decrypt all Secrets of the cluster.
@@ -43,7 +43,7 @@ func (r *Reader) project(ctx context.Context, namespace string) (name string, un
 	if err != nil {
 		return "", false, err
 	}
-	if name = compose.RecordedName(namespace, record.Data); record.Labels[delivery.SourceLabel] != "" {
+	if name = compose.RecordedName(namespace, record.Data); record.Labels[workloads.SourceLabel] != "" {
 		return name, false, nil
 	}
 	files, err := r.client.CoreV1().Secrets(namespace).Get(ctx, compose.FilesName, local)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 const (
@@ -34,8 +34,8 @@ type history struct {
 }
 
 type historyFile struct {
-	Settled  verdict            `json:"settled"`  // its stamp and time
-	Problems []adminapi.Problem `json:"problems"` // by their beginning
+	Settled  verdict             `json:"settled"`  // its stamp and time
+	Problems []adminwire.Problem `json:"problems"` // by their beginning
 }
 
 // openHistory also returns the last verdict with a quorum, as far as the history has it. With an error, both are empty.
@@ -52,11 +52,11 @@ func openHistory(path string) (*history, verdict, error) {
 		return &history{path: path}, verdict{}, fmt.Errorf("read %s: %w", path, err)
 	}
 	v := h.file.Settled
-	v.Problems = slices.DeleteFunc(h.list(), func(p adminapi.Problem) bool { return !p.Ended.IsZero() })
+	v.Problems = slices.DeleteFunc(h.list(), func(p adminwire.Problem) bool { return !p.Ended.IsZero() })
 	return h, v, nil
 }
 
-func (h *history) list() []adminapi.Problem {
+func (h *history) list() []adminwire.Problem {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.file.Problems)
@@ -67,8 +67,8 @@ func (h *history) list() []adminapi.Problem {
 func (h *history) record(v verdict) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	counts := func(p adminapi.Problem) bool { return v.Quorum || p.ID == adminapi.QuorumID }
-	news := map[string]adminapi.Problem{}
+	counts := func(p adminwire.Problem) bool { return v.Quorum || p.ID == adminwire.QuorumID }
+	news := map[string]adminwire.Problem{}
 	for _, p := range v.Problems {
 		if raised(p) && counts(p) {
 			news[p.ID] = v.attributed(p)
@@ -88,7 +88,7 @@ func (h *history) record(v verdict) error {
 		if tellsMore(p, *was) {
 			was.Story, was.Moved, h.dirty = p.Story, p.Moved, true
 		}
-		if p.Severity == adminapi.Critical && was.Severity != p.Severity { // it is remembered at its worst
+		if p.Severity == adminwire.Critical && was.Severity != p.Severity { // it is remembered at its worst
 			was.Severity, was.What, was.Do, h.dirty = p.Severity, p.What, p.Do, true
 		}
 	}
@@ -107,7 +107,7 @@ func (h *history) record(v verdict) error {
 }
 
 // attributed says whose view a problem is, if that peer had no quorum: it may itself have been the one that was cut off.
-func (v verdict) attributed(p adminapi.Problem) adminapi.Problem {
+func (v verdict) attributed(p adminwire.Problem) adminwire.Problem {
 	if !v.Quorum {
 		if p.What += " (as seen from " + v.Judge + ")"; p.Story != "" {
 			p.Story = v.Judge + " was cut off from the majority, or that was down. As it saw it: " + p.Story
@@ -117,7 +117,7 @@ func (v verdict) attributed(p adminapi.Problem) adminapi.Problem {
 }
 
 // tellsMore compares two stories of one problem. The later may tell less: a judge that restarts forgets what has moved.
-func tellsMore(p, than adminapi.Problem) bool {
+func tellsMore(p, than adminwire.Problem) bool {
 	return p.Moved > than.Moved || p.Story != "" && than.Story == ""
 }
 
@@ -135,8 +135,8 @@ func (h *history) write() error {
 }
 
 // pruned is what is worth keeping, sorted by beginning. What lasts is always kept.
-func pruned(all []adminapi.Problem, now time.Time) (out []adminapi.Problem) {
-	slices.SortFunc(all, func(a, b adminapi.Problem) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID)) })
+func pruned(all []adminwire.Problem, now time.Time) (out []adminwire.Problem) {
+	slices.SortFunc(all, func(a, b adminwire.Problem) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID)) })
 	ended, repeats := 0, map[string]int{}
 	for _, p := range slices.Backward(all) {
 		if !p.Ended.IsZero() {
@@ -153,9 +153,9 @@ func pruned(all []adminapi.Problem, now time.Time) (out []adminapi.Problem) {
 }
 
 // History is the problems of the last weeks as the peers that answer remember them, the oldest first.
-func (m *Monitor) History(ctx context.Context) []adminapi.Problem {
+func (m *Monitor) History(ctx context.Context) []adminwire.Problem {
 	all := m.history.list()
-	for _, theirs := range each(m.others(m.cfg.Site()), func(peer string) (theirs []adminapi.Problem) {
+	for _, theirs := range each(m.others(m.cfg.Site()), func(peer string) (theirs []adminwire.Problem) {
 		if err := m.call(ctx, answerTime, peer, "GET history/own", nil, &theirs); err != nil {
 			m.cfg.Log.Warn("the history of problems is without that of a peer", "peer", peer, "err", err)
 		}
@@ -167,9 +167,9 @@ func (m *Monitor) History(ctx context.Context) []adminapi.Problem {
 }
 
 // merged makes one of the entries that several peers have of a problem. A peer that was off has heard of its end late.
-func merged(all []adminapi.Problem) []adminapi.Problem {
-	slices.SortFunc(all, func(a, b adminapi.Problem) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID)) })
-	out := []adminapi.Problem{}
+func merged(all []adminwire.Problem) []adminwire.Problem {
+	slices.SortFunc(all, func(a, b adminwire.Problem) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID)) })
+	out := []adminwire.Problem{}
 	for _, p := range all {
 		if len(out) == 0 || out[len(out)-1].ID != p.ID || !out[len(out)-1].Since.Equal(p.Since) {
 			out = append(out, p.WithObject())
@@ -182,7 +182,7 @@ func merged(all []adminapi.Problem) []adminapi.Problem {
 		if tellsMore(p, *have) {
 			have.Story, have.Moved = p.Story, p.Moved
 		}
-		if p.Severity == adminapi.Critical {
+		if p.Severity == adminwire.Critical {
 			have.Severity, have.What, have.Do = p.Severity, p.What, p.Do
 		}
 	}

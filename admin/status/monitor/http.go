@@ -10,13 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 const (
-	prefix = adminapi.Prefix + "problems/"
+	prefix = adminwire.Prefix + "problems/"
 	// maxBody is room for some thousand problems.
 	maxBody = 16 << 20
 )

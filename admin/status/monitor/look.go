@@ -13,6 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/sitewire"
 )
 
@@ -95,18 +96,18 @@ func (m *Monitor) look(ctx context.Context, site Site, q question) (s sight, new
 }
 
 // unreported is the problem of a peer that lives and does not say how it is.
-func unreported(p adminapi.PeerInfo, err error) adminapi.Problem {
+func unreported(p adminapi.PeerInfo, err error) adminwire.Problem {
 	if errors.Is(err, errOlder) {
-		return adminapi.Problem{
-			ID: adminapi.PeerID(p.Name, "report"), Severity: adminapi.Remark,
+		return adminwire.Problem{
+			ID: adminwire.PeerID(p.Name, "report"), Severity: adminwire.Remark,
 			What: fmt.Sprintf("peer %s has an older rookery (%s), which does not report its problems to the other peers",
 				p.Name, p.Version),
 			Do: "run `rookery status` there, or update it: `rookery upgrade`",
 		}
 	}
-	return adminapi.Problem{
-		ID: adminapi.PeerID(p.Name, "report"), Early: adminapi.Hidden, Patience: time.Minute,
-		What: fmt.Sprintf("peer %s is up, but does not report its health: %v", p.Name, err), Do: adminapi.ReadLog(p.Name),
+	return adminwire.Problem{
+		ID: adminwire.PeerID(p.Name, "report"), Early: adminwire.Hidden, Patience: time.Minute,
+		What: fmt.Sprintf("peer %s is up, but does not report its health: %v", p.Name, err), Do: adminwire.ReadLog(p.Name),
 	}
 }
 

@@ -3,7 +3,7 @@ package monitor
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 func descriptions() (count, since *prometheus.Desc) {
@@ -25,7 +25,7 @@ func (m *Monitor) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 	count, since := descriptions()
-	counts := map[string]float64{adminapi.Critical: 0, adminapi.Warning: 0, adminapi.Remark: 0}
+	counts := map[string]float64{adminwire.Critical: 0, adminwire.Warning: 0, adminwire.Remark: 0}
 	for _, p := range current.Problems {
 		if !p.Pending && p.Ended.IsZero() {
 			counts[p.Severity]++

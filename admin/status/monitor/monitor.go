@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/sitewire"
 )
 
@@ -64,7 +65,7 @@ type Config struct {
 	// Own finds what only this peer can see; thorough: a person waits for it, and nothing old will do.
 	Own func(ctx context.Context, thorough bool) Report
 	// Shared finds what any peer can see, and whether there is a quorum. heard blocks until the peers have answered.
-	Shared func(ctx context.Context, heard func() Heard) (found []adminapi.Problem, quorum bool)
+	Shared func(ctx context.Context, heard func() Heard) (found []adminwire.Problem, quorum bool)
 	// Lags are the ages of the copies of this peer's volumes, by volume and peer, from memory.
 	Lags func() map[string]map[string]time.Duration
 	// Remote tells how to reach a peer.
@@ -74,7 +75,7 @@ type Config struct {
 
 // Report is what a peer says of itself.
 type Report struct {
-	Problems []adminapi.Problem `json:"problems,omitempty"`
+	Problems []adminwire.Problem `json:"problems,omitempty"`
 	// Lacks has, by "namespace/name" of a pod of another peer, why this one could not start it without a registry.
 	Lacks map[string]string `json:"lacks,omitempty"`
 	// Running is how long its daemon has run. New: it has joined with this start, so nothing was there before.
@@ -89,12 +90,12 @@ type Report struct {
 
 // verdict is the problems of the site after one look.
 type verdict struct {
-	Judge    string             `json:"judge"`
-	Term     uint64             `json:"term"`
-	Serial   uint64             `json:"serial"` // rises with each look, also over a change of the judge
-	Quorum   bool               `json:"quorum"`
-	At       time.Time          `json:"at"`
-	Problems []adminapi.Problem `json:"problems,omitempty"`
+	Judge    string              `json:"judge"`
+	Term     uint64              `json:"term"`
+	Serial   uint64              `json:"serial"` // rises with each look, also over a change of the judge
+	Quorum   bool                `json:"quorum"`
+	At       time.Time           `json:"at"`
+	Problems []adminwire.Problem `json:"problems,omitempty"`
 }
 
 func (v verdict) after(other verdict) bool {
@@ -103,7 +104,7 @@ func (v verdict) after(other verdict) bool {
 
 // differs tells whether two verdicts differ in more than their words, or in a story.
 func (v verdict) differs(other verdict) bool {
-	return v.Judge != other.Judge || v.Quorum != other.Quorum || !slices.EqualFunc(v.Problems, other.Problems, func(a, b adminapi.Problem) bool {
+	return v.Judge != other.Judge || v.Quorum != other.Quorum || !slices.EqualFunc(v.Problems, other.Problems, func(a, b adminwire.Problem) bool {
 		return a.ID == b.ID && a.Severity == b.Severity && a.Pending == b.Pending && a.Ended.IsZero() == b.Ended.IsZero() &&
 			a.Story == b.Story
 	})
@@ -188,11 +189,11 @@ func (m *Monitor) judges(site Site) bool {
 }
 
 // Status has the judge look now, and returns what lasts. If the judge does not answer, this peer looks itself.
-func (m *Monitor) Status(ctx context.Context) (problems, remarks []adminapi.Problem) {
+func (m *Monitor) Status(ctx context.Context) (problems, remarks []adminwire.Problem) {
 	for _, p := range m.fresh(ctx).Problems {
 		switch p = p.WithObject(); { // the judge may be of an earlier version
 		case !p.Ended.IsZero():
-		case p.Severity == adminapi.Remark:
+		case p.Severity == adminwire.Remark:
 			remarks = append(remarks, p)
 		default:
 			problems = append(problems, p)
@@ -226,13 +227,13 @@ func (m *Monitor) lookNow(ctx context.Context) verdict {
 
 // Problems are those that are raised, from memory; they are without pending ones and remarks. known is false until
 // there was a verdict.
-func (m *Monitor) Problems() (problems []adminapi.Problem, known bool) {
+func (m *Monitor) Problems() (problems []adminwire.Problem, known bool) {
 	problems, known = m.WithEndings()
-	return slices.DeleteFunc(problems, func(p adminapi.Problem) bool { return p.Ends != "" }), known
+	return slices.DeleteFunc(problems, func(p adminwire.Problem) bool { return p.Ends != "" }), known
 }
 
 // WithEndings is [Monitor.Problems], and the remarks that tell how some have ended.
-func (m *Monitor) WithEndings() (problems []adminapi.Problem, known bool) {
+func (m *Monitor) WithEndings() (problems []adminwire.Problem, known bool) {
 	current, _ := m.verdicts()
 	for _, p := range current.Problems {
 		if raised(p) || p.Ends != "" {

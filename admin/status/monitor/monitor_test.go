@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 var names = []string{"a", "b", "c"}
@@ -35,7 +36,7 @@ type world struct {
 	cut      map[string]bool
 	leader   string
 	term     uint64
-	wrong    map[string]adminapi.Problem
+	wrong    map[string]adminwire.Problem
 	alerts   map[string]bool // all IDs that a peer with a quorum has ever raised
 }
 
@@ -47,7 +48,7 @@ type machine struct {
 
 func inWorld(t *testing.T, f func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, dir: t.TempDir(), machines: map[string]*machine{}, cut: map[string]bool{}, wrong: map[string]adminapi.Problem{}, alerts: map[string]bool{}}
+		w := &world{t: t, dir: t.TempDir(), machines: map[string]*machine{}, cut: map[string]bool{}, wrong: map[string]adminwire.Problem{}, alerts: map[string]bool{}}
 		for _, name := range names {
 			w.start(name)
 		}
@@ -103,11 +104,11 @@ func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (w *world) start(self string) {
 	started, changed := time.Now(), make(chan struct{}, 1)
-	found := func(own bool) (all []adminapi.Problem) {
+	found := func(own bool) (all []adminwire.Problem) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		for id, p := range w.wrong {
-			if own && id == adminapi.PeerID(self, "dns") || !own && id[:5] != "peer/" {
+			if own && id == adminwire.PeerID(self, "dns") || !own && id[:5] != "peer/" {
 				all = append(all, p)
 			}
 		}
@@ -119,19 +120,19 @@ func (w *world) start(self string) {
 			return map[string]map[string]time.Duration{"data": {"a": time.Second}}
 		},
 		Own: func(context.Context, bool) Report { return Report{Problems: found(true), Running: time.Since(started)} },
-		Shared: func(_ context.Context, heard func() Heard) ([]adminapi.Problem, bool) {
+		Shared: func(_ context.Context, heard func() Heard) ([]adminwire.Problem, bool) {
 			heard()
 			all, site := found(false), w.site(self)
 			for _, p := range site.Peers {
 				if p.State == adminapi.Dead {
-					all = append(all, adminapi.Problem{ID: adminapi.PeerID(p.Name, adminapi.Away)})
+					all = append(all, adminwire.Problem{ID: adminwire.PeerID(p.Name, adminwire.Away)})
 					if heard().Announced[p.Name] {
 						all[len(all)-1].Patience = 5 * time.Minute
 					}
 				}
 			}
 			if site.Leader == "" {
-				all = append(all, adminapi.Problem{ID: adminapi.QuorumID})
+				all = append(all, adminwire.Problem{ID: adminwire.QuorumID})
 			}
 			return all, site.Leader != ""
 		},
@@ -157,8 +158,8 @@ func (w *world) crash(name string) {
 	}
 }
 
-func (w *world) breaks(p adminapi.Problem) { w.change(func() { w.wrong[p.ID] = p }) }
-func (w *world) mends(id string)           { w.change(func() { delete(w.wrong, id) }) }
+func (w *world) breaks(p adminwire.Problem) { w.change(func() { w.wrong[p.ID] = p }) }
+func (w *world) mends(id string)            { w.change(func() { delete(w.wrong, id) }) }
 
 func (w *world) pass(d time.Duration) {
 	for range d / time.Second {
@@ -173,7 +174,7 @@ func (w *world) pass(d time.Duration) {
 	}
 }
 
-func ids(problems []adminapi.Problem) (all []string) {
+func ids(problems []adminwire.Problem) (all []string) {
 	for _, p := range problems {
 		all = append(all, p.ID)
 	}
@@ -182,7 +183,7 @@ func ids(problems []adminapi.Problem) (all []string) {
 }
 
 // raised checks that all peers that are on and not cut off have raised these problems, and say the same of them.
-func (w *world) raised(want ...string) (first []adminapi.Problem) {
+func (w *world) raised(want ...string) (first []adminwire.Problem) {
 	w.t.Helper()
 	for name, m := range w.machines {
 		got, known := m.Problems()
@@ -192,7 +193,7 @@ func (w *world) raised(want ...string) (first []adminapi.Problem) {
 		if first == nil {
 			first = got
 		}
-		if !known || !slices.Equal(ids(got), want) || !slices.EqualFunc(got, first, func(a, b adminapi.Problem) bool { return a.Since.Equal(b.Since) }) {
+		if !known || !slices.Equal(ids(got), want) || !slices.EqualFunc(got, first, func(a, b adminwire.Problem) bool { return a.Since.Equal(b.Since) }) {
 			w.t.Fatalf("%s has raised %+v, another %+v; want %v", name, got, first, want)
 		}
 	}
@@ -201,9 +202,9 @@ func (w *world) raised(want ...string) (first []adminapi.Problem) {
 
 func TestAProblemBeginsAndEnds(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.breaks(adminapi.Problem{ID: "peer/c/dns"})
-		w.breaks(adminapi.Problem{ID: "deployment/x", Early: adminapi.Hidden, Patience: time.Minute})
-		w.breaks(adminapi.Problem{ID: "deployment/y", Early: adminapi.Remark, Patience: time.Minute})
+		w.breaks(adminwire.Problem{ID: "peer/c/dns"})
+		w.breaks(adminwire.Problem{ID: "deployment/x", Early: adminwire.Hidden, Patience: time.Minute})
+		w.breaks(adminwire.Problem{ID: "deployment/y", Early: adminwire.Remark, Patience: time.Minute})
 		for name, m := range w.machines {
 			if problems, remarks := m.Status(w.t.Context()); len(problems) != 1 || !problems[0].Pending || !slices.Equal(ids(remarks), []string{"deployment/y"}) {
 				w.t.Fatalf("at once, %s says %+v and %+v", name, problems, remarks)
@@ -219,7 +220,7 @@ func TestAProblemBeginsAndEnds(t *testing.T) {
 		if problems, _ := w.machines["a"].Status(w.t.Context()); len(problems) != 2 {
 			t.Errorf("status still has what is mended: %+v", problems)
 		}
-		w.breaks(adminapi.Problem{ID: "deployment/x"})
+		w.breaks(adminwire.Problem{ID: "deployment/x"})
 		w.pass(time.Minute)
 		if after := w.raised(ids(before)...); !after[0].Since.Equal(before[0].Since) {
 			t.Errorf("what was back at once is a new problem: %+v", after)
@@ -238,7 +239,7 @@ func TestARebootRaisesNothing(t *testing.T) {
 		for _, name := range names {
 			w.machines[name].Farewell(w.t.Context())
 			w.crash(name)
-			w.breaks(adminapi.Problem{ID: "volume/x"})
+			w.breaks(adminwire.Problem{ID: "volume/x"})
 			w.pass(4 * time.Minute)
 			w.start(name)
 			w.pass(90 * time.Second)
@@ -256,25 +257,25 @@ func TestARebootRaisesNothing(t *testing.T) {
 
 func TestWhatCannotBeSeenHasNotEnded(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.breaks(adminapi.Problem{ID: "peer/c/dns"})
+		w.breaks(adminwire.Problem{ID: "peer/c/dns"})
 		w.pass(time.Minute)
 		w.crash("c")
 		w.pass(5 * time.Minute)
 		w.raised("peer/c/away", "peer/c/dns")
 		w.crash("b")
 		w.pass(time.Minute)
-		w.raised(adminapi.QuorumID, "peer/b/away", "peer/c/away", "peer/c/dns")
+		w.raised(adminwire.QuorumID, "peer/b/away", "peer/c/away", "peer/c/dns")
 	})
 }
 
 func TestNothingIsWrittenAtRest(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.breaks(adminapi.Problem{ID: "deployment/x", What: "at first"})
+		w.breaks(adminwire.Problem{ID: "deployment/x", What: "at first"})
 		w.pass(time.Minute)
 		if err := os.Remove(filepath.Join(w.dir, "a")); err != nil {
 			w.t.Fatal(err)
 		}
-		w.breaks(adminapi.Problem{ID: "deployment/x", What: "in other words"})
+		w.breaks(adminwire.Problem{ID: "deployment/x", What: "in other words"})
 		w.pass(time.Hour)
 		if _, err := os.Stat(filepath.Join(w.dir, "a")); err == nil {
 			t.Error("the history was written again")
@@ -292,12 +293,12 @@ func TestWalk(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inWorld(t, func(w *world) {
 				rng := rand.New(rand.NewPCG(seed, 0))
-				w.breaks(adminapi.Problem{ID: "deployment/lasts"})
+				w.breaks(adminwire.Problem{ID: "deployment/lasts"})
 				w.pass(time.Minute)
 				began := w.raised("deployment/lasts")[0].Since
 				for range 20 {
 					name := names[rng.IntN(3)]
-					switch id := []string{adminapi.PeerID(name, "dns"), "deployment/" + name}[rng.IntN(2)]; rng.IntN(5) {
+					switch id := []string{adminwire.PeerID(name, "dns"), "deployment/" + name}[rng.IntN(2)]; rng.IntN(5) {
 					case 0:
 						w.crash(name)
 					case 1:
@@ -306,7 +307,7 @@ func TestWalk(t *testing.T) {
 					case 2:
 						w.change(func() { w.cut[name] = !w.cut[name] })
 					case 3:
-						w.breaks(adminapi.Problem{ID: id})
+						w.breaks(adminwire.Problem{ID: id})
 					case 4:
 						w.mends(id)
 					}
@@ -325,7 +326,7 @@ func TestWalk(t *testing.T) {
 						t.Errorf("it began at %v, and now at %v", began, p.Since)
 					}
 				}
-				open := slices.DeleteFunc(w.machines["a"].History(w.t.Context()), func(p adminapi.Problem) bool { return !p.Ended.IsZero() })
+				open := slices.DeleteFunc(w.machines["a"].History(w.t.Context()), func(p adminwire.Problem) bool { return !p.Ended.IsZero() })
 				if want := slices.Sorted(maps.Keys(w.wrong)); !reflect.DeepEqual(ids(open), want) {
 					t.Errorf("by the history these last: %v, want %v", ids(open), want)
 				}
@@ -336,9 +337,9 @@ func TestWalk(t *testing.T) {
 
 func TestHistoryIsBounded(t *testing.T) {
 	now := time.Now()
-	all := []adminapi.Problem{{ID: "lasts", Since: now.Add(-2 * kept)}, {ID: "old", Ended: now.Add(-2 * kept)}, {ID: "once", Since: now.Add(-time.Hour), Ended: now}}
+	all := []adminwire.Problem{{ID: "lasts", Since: now.Add(-2 * kept)}, {ID: "old", Ended: now.Add(-2 * kept)}, {ID: "once", Since: now.Add(-time.Hour), Ended: now}}
 	for range 2 * maxEnded {
-		all = append(all, adminapi.Problem{ID: "flaps", Since: now, Ended: now})
+		all = append(all, adminwire.Problem{ID: "flaps", Since: now, Ended: now})
 	}
 	if got := ids(pruned(all, now)); len(got) != maxRepeats+2 || !slices.Equal(slices.Compact(got), []string{"flaps", "lasts", "once"}) {
 		t.Errorf("kept %v", got)
@@ -364,10 +365,10 @@ func TestAPeerIsBack(t *testing.T) {
 }
 
 func TestARestartMakesAWarningCriticalOnlyIfItLasts(t *testing.T) {
-	starts, tr := adminapi.Problem{ID: "x", Severity: adminapi.Critical, Early: adminapi.Hidden, Patience: 2 * time.Minute}, tracker{}
-	for i, p := range []adminapi.Problem{{ID: "x"}, {ID: "x"}, starts, starts} {
-		got := tr.see(sight{now: time.Duration(i) * time.Minute, found: []adminapi.Problem{p}, quorum: true})
-		if (got[0].Severity == adminapi.Critical) != (i == 3) {
+	starts, tr := adminwire.Problem{ID: "x", Severity: adminwire.Critical, Early: adminwire.Hidden, Patience: 2 * time.Minute}, tracker{}
+	for i, p := range []adminwire.Problem{{ID: "x"}, {ID: "x"}, starts, starts} {
+		got := tr.see(sight{now: time.Duration(i) * time.Minute, found: []adminwire.Problem{p}, quorum: true})
+		if (got[0].Severity == adminwire.Critical) != (i == 3) {
 			t.Errorf("minute %d: %+v", i, got)
 		}
 	}
@@ -375,7 +376,7 @@ func TestARestartMakesAWarningCriticalOnlyIfItLasts(t *testing.T) {
 
 func TestAFailureThatEndsDuringItsFailoverIsTold(t *testing.T) {
 	for displaced, told := range []bool{false, true} {
-		found, tr := []adminapi.Problem{{ID: "peer/a/away", Displaced: displaced, Patience: 2 * time.Minute}}, tracker{}
+		found, tr := []adminwire.Problem{{ID: "peer/a/away", Displaced: displaced, Patience: 2 * time.Minute}}, tracker{}
 		tr.see(sight{found: found})
 		tr.see(sight{now: time.Minute, found: found})
 		if got := tr.see(sight{now: 90 * time.Second, wall: time.Now()}); slices.ContainsFunc(got, raised) != told {
@@ -385,7 +386,7 @@ func TestAFailureThatEndsDuringItsFailoverIsTold(t *testing.T) {
 }
 
 func TestAConsequenceWaitsForItsCause(t *testing.T) {
-	found, tr := []adminapi.Problem{{ID: "peer/a/unfit", Story: "a is ill.", Patience: 2 * time.Minute}, {ID: "peer/a/fenced"}}, tracker{}
+	found, tr := []adminwire.Problem{{ID: "peer/a/unfit", Story: "a is ill.", Patience: 2 * time.Minute}, {ID: "peer/a/fenced"}}, tracker{}
 	for i := range 3 {
 		s := sight{now: time.Duration(i) * time.Minute, found: found, quorum: true, peers: map[string]time.Duration{"a": forever}}
 		if got := tr.see(s); raised(got[0]) != (i == 2) || raised(got[1]) != (i == 2) {
@@ -410,13 +411,13 @@ func TestTheAgeOfCopiesOutlivesTheirPrimary(t *testing.T) {
 
 func TestHistoryKeepsTheFullestStory(t *testing.T) {
 	h := &history{path: filepath.Join(t.TempDir(), "history")}
-	for _, p := range []adminapi.Problem{{}, {Story: "waits"}, {Story: "moved", Moved: 1}, {Story: "forgotten"}} {
-		if err := h.record(verdict{Quorum: true, Problems: []adminapi.Problem{p}}); err != nil {
+	for _, p := range []adminwire.Problem{{}, {Story: "waits"}, {Story: "moved", Moved: 1}, {Story: "forgotten"}} {
+		if err := h.record(verdict{Quorum: true, Problems: []adminwire.Problem{p}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	h, _, err := openHistory(h.path)
-	if all := merged(append([]adminapi.Problem{{Story: "waits"}}, h.list()...)); err != nil || all[0].Story != "moved" {
+	if all := merged(append([]adminwire.Problem{{Story: "waits"}}, h.list()...)); err != nil || all[0].Story != "moved" {
 		t.Errorf("%+v, %v", all, err)
 	}
 }
@@ -441,8 +442,8 @@ func TestACrashSoonAfterARestartIsRaised(t *testing.T) {
 func TestHistorySaysWhoseStoryALostQuorumIs(t *testing.T) {
 	h := &history{path: filepath.Join(t.TempDir(), "problems.json")}
 	for _, story := range []string{"", "h1 and h3 do not answer."} {
-		lost := adminapi.Problem{ID: adminapi.QuorumID, What: "there is no quorum", Story: story}
-		if err := h.record(verdict{Judge: "h2", Problems: []adminapi.Problem{lost}}); err != nil {
+		lost := adminwire.Problem{ID: adminwire.QuorumID, What: "there is no quorum", Story: story}
+		if err := h.record(verdict{Judge: "h2", Problems: []adminwire.Problem{lost}}); err != nil {
 			t.Fatal(err)
 		}
 	}

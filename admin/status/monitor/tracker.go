@@ -8,6 +8,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
@@ -32,7 +33,7 @@ const (
 type sight struct {
 	now    time.Duration // by a clock that nobody sets
 	wall   time.Time
-	found  []adminapi.Problem
+	found  []adminwire.Problem
 	quorum bool
 	judge  string
 	roster []adminapi.PeerInfo
@@ -44,7 +45,7 @@ type sight struct {
 type tracker map[string]*tracked
 
 type tracked struct {
-	adminapi.Problem
+	adminwire.Problem
 	first, last time.Duration // when it was found
 	mild        time.Duration // when it was last found not to be critical
 	raised      bool          // it has lasted for its patience, and alerts know of it
@@ -60,11 +61,11 @@ func trackerOf(v verdict, now time.Duration) tracker {
 }
 
 // raised tells whether a problem of a verdict is one for alerts and for the history.
-func raised(p adminapi.Problem) bool { return !p.Pending && p.Severity != adminapi.Remark }
+func raised(p adminwire.Problem) bool { return !p.Pending && p.Severity != adminwire.Remark }
 
 // see takes a look in, and returns the problems that are to be shown, the gravest first. Those that were raised and are
 // not found any more stay for a while, with Ended set.
-func (t tracker) see(s sight) (all []adminapi.Problem) {
+func (t tracker) see(s sight) (all []adminwire.Problem) {
 	found := map[string]bool{}
 	for _, p := range s.found {
 		if p = complete(p); !found[p.ID] {
@@ -77,7 +78,7 @@ func (t tracker) see(s sight) (all []adminapi.Problem) {
 		e.raised = e.raised || !found[id] && e.Displaced > 0 && e.last-e.first >= defaultPatience
 		switch {
 		case found[id]:
-		case e.Ends != "" && s.now-e.first < endingTime && !found[e.Ends] && !found[adminapi.PeerID(e.Object.Name, adminapi.Away)]:
+		case e.Ends != "" && s.now-e.first < endingTime && !found[e.Ends] && !found[adminwire.PeerID(e.Object.Name, adminwire.Away)]:
 		case e.raised && (e.Ended.IsZero() || s.blind(id)):
 			e.Ended, e.last = s.wall, s.now
 			if end := status.Ending(e.Problem, s.roster); end.ID != "" && t[end.ID] == nil {
@@ -99,37 +100,37 @@ func (t tracker) see(s sight) (all []adminapi.Problem) {
 }
 
 // complete fills in the defaults of a problem, and bounds it.
-func complete(p adminapi.Problem) adminapi.Problem {
+func complete(p adminwire.Problem) adminwire.Problem {
 	p.What, p.Story = printable.Cut(p.What, maxText), printable.Cut(p.Story, maxText)
 	p.Redacted = printable.Cut(p.Redacted, maxText)
-	p.ID, p.Severity, p.Patience = cmp.Or(p.ID, p.What), cmp.Or(p.Severity, adminapi.Warning), cmp.Or(p.Patience, defaultPatience)
+	p.ID, p.Severity, p.Patience = cmp.Or(p.ID, p.What), cmp.Or(p.Severity, adminwire.Warning), cmp.Or(p.Patience, defaultPatience)
 	return p.WithObject()
 }
 
-func (t tracker) note(p adminapi.Problem, s sight) {
+func (t tracker) note(p adminwire.Problem, s sight) {
 	e := t[p.ID]
 	if e == nil {
-		e = &tracked{Problem: adminapi.Problem{Since: s.wall}, first: s.now}
+		e = &tracked{Problem: adminwire.Problem{Since: s.wall}, first: s.now}
 		t[p.ID] = e
 	}
-	if p.Severity != adminapi.Critical {
+	if p.Severity != adminwire.Critical {
 		e.mild = s.now
-	} else if e.raised && e.Severity == adminapi.Warning && p.Early != "" && s.now-e.mild < p.Patience {
-		p.Severity = adminapi.Warning // what is usual while pods start, as after an undo, needs its patience here too
+	} else if e.raised && e.Severity == adminwire.Warning && p.Early != "" && s.now-e.mild < p.Patience {
+		p.Severity = adminwire.Warning // what is usual while pods start, as after an undo, needs its patience here too
 	}
 	p.Since, p.Displaced = e.Since, max(p.Displaced, e.Displaced)
 	e.Problem, e.last = p, s.now
-	e.raised = e.raised && p.Severity != adminapi.Remark
+	e.raised = e.raised && p.Severity != adminwire.Remark
 }
 
 // blame puts under the story of a failed peer what the peers report of themselves, which [status.Incidents] does not see.
 func (t tracker) blame(s sight) {
 	for peer := range s.peers {
-		of := adminapi.PeerID(peer, "")
-		if quorum, fenced := t[adminapi.QuorumID], t[of+"fenced"]; quorum != nil && quorum.Story != "" && fenced != nil {
+		of := adminwire.PeerID(peer, "")
+		if quorum, fenced := t[adminwire.QuorumID], t[of+"fenced"]; quorum != nil && quorum.Story != "" && fenced != nil {
 			fenced.Cause = quorum.ID
 		}
-		if unfit := t[of+adminapi.Unfit]; unfit != nil && unfit.Story != "" {
+		if unfit := t[of+adminwire.Unfit]; unfit != nil && unfit.Story != "" {
 			own := []string{of + "fenced", of + "node", of + "report", "alerts/file/" + peer}
 			for id, e := range t {
 				if slices.Contains(own, id) || strings.HasPrefix(id, of+"trial/") {
@@ -137,7 +138,7 @@ func (t tracker) blame(s sight) {
 				}
 			}
 		}
-		if away := t[of+adminapi.Away]; away != nil && away.Story != "" && t["backup/on/"+peer] != nil {
+		if away := t[of+adminwire.Away]; away != nil && away.Story != "" && t["backup/on/"+peer] != nil {
 			for _, id := range []string{"backup/on/" + peer, "backup/schedule"} {
 				if t[id] != nil {
 					t[id].Cause = away.ID
@@ -166,13 +167,13 @@ func (t tracker) raise(s sight) {
 			waits = waits || s.now-cause.first < cause.Patience
 		}
 		over := s.now - e.first - e.Patience
-		e.raised = e.raised || e.Severity != adminapi.Remark && over >= 0 && (!waits || over >= longestWait)
+		e.raised = e.raised || e.Severity != adminwire.Remark && over >= 0 && (!waits || over >= longestWait)
 	}
 }
 
 // absence tells whether a problem is that machines do not answer.
 func absence(id string) bool {
-	return id == adminapi.QuorumID || strings.HasPrefix(id, "peer/") && strings.HasSuffix(id, "/"+adminapi.Away)
+	return id == adminwire.QuorumID || strings.HasPrefix(id, "peer/") && strings.HasSuffix(id, "/"+adminwire.Away)
 }
 
 // blind tells whether a problem could be there without having been found: then it has not ended.
@@ -181,7 +182,7 @@ func (s sight) blind(id string) bool {
 		return false
 	}
 	for peer, since := range s.peers {
-		if since < noticeTime && (peer == s.judge || strings.HasPrefix(id, adminapi.PeerID(peer, ""))) {
+		if since < noticeTime && (peer == s.judge || strings.HasPrefix(id, adminwire.PeerID(peer, ""))) {
 			return true
 		}
 	}
@@ -189,13 +190,13 @@ func (s sight) blind(id string) bool {
 }
 
 // shown is the problem as a verdict has it; false while it is hidden.
-func (e *tracked) shown(now time.Duration) (adminapi.Problem, bool) {
+func (e *tracked) shown(now time.Duration) (adminwire.Problem, bool) {
 	p, early := e.Problem, !e.raised && now-e.first < e.Patience
-	if early && e.Early == adminapi.Remark {
-		p.Severity = adminapi.Remark
+	if early && e.Early == adminwire.Remark {
+		p.Severity = adminwire.Remark
 	}
-	p.Pending, p.Patience, p.Early = !e.raised && p.Severity != adminapi.Remark, 0, ""
-	return p, !early || e.Early != adminapi.Hidden
+	p.Pending, p.Patience, p.Early = !e.raised && p.Severity != adminwire.Remark, 0, ""
+	return p, !early || e.Early != adminwire.Hidden
 }
 
 // due is how long it is until time alone changes a problem; zero: it does not.
@@ -204,7 +205,7 @@ func (t tracker) due(now time.Duration) (next time.Duration) {
 		left := e.first + e.Patience - now
 		if !e.Ended.IsZero() {
 			left = e.last + linger - now
-		} else if e.raised || e.Severity == adminapi.Remark {
+		} else if e.raised || e.Severity == adminwire.Remark {
 			continue
 		}
 		if left > 0 && (next == 0 || left < next) {
@@ -215,22 +216,22 @@ func (t tracker) due(now time.Duration) (next time.Duration) {
 }
 
 // graver orders problems: causes before what follows from them, and otherwise by severity.
-func graver(a, b adminapi.Problem) int {
-	rank := func(p adminapi.Problem) int {
+func graver(a, b adminwire.Problem) int {
+	rank := func(p adminwire.Problem) int {
 		ofPeer := func(part string) bool { return strings.HasPrefix(p.ID, "peer/") && strings.HasSuffix(p.ID, "/"+part) }
 		switch {
-		case ofPeer(adminapi.Unfit) && p.Severity == adminapi.Critical:
+		case ofPeer(adminwire.Unfit) && p.Severity == adminwire.Critical:
 			return -3
 		case absence(p.ID), ofPeer("forwarding"), ofPeer("diverged"):
 			return -2
-		case p.Severity == adminapi.Remark:
+		case p.Severity == adminwire.Remark:
 		case strings.HasPrefix(p.ID, "link/"), strings.Contains(p.ID, "/damaged/"), ofPeer("podman"), ofPeer("memorypressure"):
 			return -1
 		}
 		return 0
 	}
-	severity := func(p adminapi.Problem) int {
-		return slices.Index([]string{adminapi.Critical, adminapi.Warning, adminapi.Remark}, p.Severity)
+	severity := func(p adminwire.Problem) int {
+		return slices.Index([]string{adminwire.Critical, adminwire.Warning, adminwire.Remark}, p.Severity)
 	}
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(severity(a), severity(b)), cmp.Compare(a.ID, b.ID))
 }

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/status/netcheck"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 )
 
 // ports are those that somebody else has.
-func (c *Checker) ports() (all []adminapi.Problem) {
+func (c *Checker) ports() (all []adminwire.Problem) {
 	unserved := c.cfg.Ports.DNS()
 	slices.SortFunc(unserved, func(a, b dnsserver.Unserved) int {
 		return cmp.Or(a.Addr.Compare(b.Addr), cmp.Compare(a.Err.Error(), b.Err.Error()))
@@ -23,16 +23,16 @@ func (c *Checker) ports() (all []adminapi.Problem) {
 	for _, u := range unserved {
 		ofCluster := func(r identity.Ranges) bool { return r.DNS == u.Addr.Addr() }
 		if slices.ContainsFunc(c.cfg.Settings.Ranges(), ofCluster) {
-			all = append(all, c.problem("dns", adminapi.Critical,
+			all = append(all, c.problem("dns", adminwire.Critical,
 				"there is no cluster DNS, so its pods cannot resolve names: "+u.Err.Error(), u.Cure))
 		} else {
-			all = append(all, c.problem("lan-dns", adminapi.Warning, "DNS for the LAN is down: "+u.Err.Error(),
+			all = append(all, c.problem("lan-dns", adminwire.Warning, "DNS for the LAN is down: "+u.Err.Error(),
 				u.Cure+"; or give lan-dns another port, and have the other server forward lan-zone to it"))
 		}
 	}
 	for _, f := range c.cfg.Ports.Ingress() {
 		if f.Port != 0 {
-			all = append(all, c.problem(fmt.Sprint("port/", f.Port), adminapi.Warning,
+			all = append(all, c.problem(fmt.Sprint("port/", f.Port), adminwire.Warning,
 				"Ingresses and Gateways are not served: "+f.Message, f.Cure))
 		}
 	}
@@ -43,17 +43,17 @@ func (c *Checker) ports() (all []adminapi.Problem) {
 }
 
 // published are the ports of Services that programs of this machine keep.
-func (c *Checker) published() (all []adminapi.Problem) {
+func (c *Checker) published() (all []adminwire.Problem) {
 	if c.cfg.Ports.Published == nil {
 		return nil
 	}
 	for _, u := range c.cfg.Ports.Published() {
 		part := fmt.Sprintf("published/%s/%s/%s", u.Namespace, u.Service, u.Port)
-		known := func(p adminapi.Problem) bool { return p.ID == adminapi.PeerID(c.cfg.Self, part) }
+		known := func(p adminwire.Problem) bool { return p.ID == adminwire.PeerID(c.cfg.Self, part) }
 		if u.Passing || u.Aside() || slices.ContainsFunc(all, known) {
 			continue
 		}
-		all = append(all, c.problem(part, adminapi.Warning,
+		all = append(all, c.problem(part, adminwire.Warning,
 			fmt.Sprintf("Service %s/%s does not answer at %s: %s listens there", u.Namespace, u.Service, u.Port, u.Program),
 			"stop that program, or publish another port; the other peers answer"))
 	}
@@ -62,7 +62,7 @@ func (c *Checker) published() (all []adminapi.Problem) {
 
 // masqueraded are the Services that answer through this peer, but do not see who asks, and the services on
 // other hosts' networks, which refuse its clients for that reason.
-func (c *Checker) masqueraded() (all []adminapi.Problem) {
+func (c *Checker) masqueraded() (all []adminwire.Problem) {
 	if c.cfg.Ports.Masqueraded == nil {
 		return nil
 	}
@@ -86,22 +86,22 @@ func (c *Checker) masqueraded() (all []adminapi.Problem) {
 		if !p.TunnelsClients {
 			why, cure = p.Name+" runs an earlier version", "upgrade "+p.Name
 		}
-		problem := c.problem("client-tunnel/"+p.Name, adminapi.Warning, strings.Join(effects, "; ")+": "+why, cure)
-		problem.Early = adminapi.Hidden
+		problem := c.problem("client-tunnel/"+p.Name, adminwire.Warning, strings.Join(effects, "; ")+": "+why, cure)
+		problem.Early = adminwire.Hidden
 		all = append(all, problem)
 	}
 	return all
 }
 
 // conflicts are this peer's load balancer addresses that another machine has, too.
-func (c *Checker) conflicts() (all []adminapi.Problem) {
+func (c *Checker) conflicts() (all []adminwire.Problem) {
 	if c.cfg.Conflicts == nil {
 		return nil
 	}
 	for _, found := range c.cfg.Conflicts() {
 		what := fmt.Sprintf("the address %s is also used by the machine with the MAC address %s, "+
 			"so clients reach either one", found.Address, found.MAC)
-		all = append(all, c.problem("conflict/"+found.Address.String(), adminapi.Warning, what,
+		all = append(all, c.problem("conflict/"+found.Address.String(), adminwire.Warning, what,
 			"give that machine another address, and keep site-address and load-balancer-addresses outside of the DHCP range; "+
 				"after a restore it may be a peer of the other cluster: stop the one that was not restored"))
 	}
@@ -109,23 +109,23 @@ func (c *Checker) conflicts() (all []adminapi.Problem) {
 }
 
 // signIns are the servers of Ingresses' auth-url that this peer cannot ask.
-func (c *Checker) signIns() (all []adminapi.Problem) {
+func (c *Checker) signIns() (all []adminwire.Problem) {
 	for _, f := range c.cfg.AuthFailures() {
 		what := fmt.Sprintf("the auth server %s is unreachable, so nobody is let in to %s: %v", f.Server,
 			strings.Join(f.Ingresses, ", "), f.Err)
-		all = append(all, c.problem("auth/"+f.Server, adminapi.Warning, what,
+		all = append(all, c.problem("auth/"+f.Server, adminwire.Warning, what,
 			"start that server, or correct the annotation auth-url"))
 	}
 	return all
 }
 
-func (c *Checker) paths(ctx context.Context) (all []adminapi.Problem) {
+func (c *Checker) paths(ctx context.Context) (all []adminwire.Problem) {
 	for _, path := range c.cfg.Paths(ctx, false) {
 		if why := netcheck.TooSmall(c.cfg.Settings, path); why != "" {
-			all = append(all, c.problem("mtu/"+path.Peer, adminapi.Warning, why,
+			all = append(all, c.problem("mtu/"+path.Peer, adminwire.Warning, why,
 				"raise the MTU on that path (a tunnel, a VPN, a router's uplink), then run `rookery net check`"))
 		} else if c.cfg.Prober != nil && c.cfg.Prober.LosesLarge(path.Peer) {
-			all = append(all, c.problem("mtu/"+path.Peer, adminapi.Warning,
+			all = append(all, c.problem("mtu/"+path.Peer, adminwire.Warning,
 				fmt.Sprintf("the path to %s has an MTU below %d: only small probes pass, "+
 					"and echo requests do not find the limit", path.Peer, cmp.Or(path.MTU, path.Most)),
 				"allow ICMP echo between the two machines, and run `rookery net check`; "+
@@ -136,31 +136,31 @@ func (c *Checker) paths(ctx context.Context) (all []adminapi.Problem) {
 }
 
 // forwarding says that the probes of this peer to itself are lost, or the connections of clients.
-func (c *Checker) forwarding(ctx context.Context) []adminapi.Problem {
+func (c *Checker) forwarding(ctx context.Context) []adminwire.Problem {
 	if c.cfg.Prober == nil {
 		return nil
 	}
 	if err := c.cfg.Prober.Fault(); err != nil {
-		return []adminapi.Problem{c.problem("forwarding", adminapi.Critical, err.Error(), c.cfg.Prober.Cure())}
+		return []adminwire.Problem{c.problem("forwarding", adminwire.Critical, err.Error(), c.cfg.Prober.Cure())}
 	}
 	if what, cure := c.cfg.Prober.Firewalled(ctx); what != "" {
-		return []adminapi.Problem{c.problem("forwarding", adminapi.Critical, what, cure)}
+		return []adminwire.Problem{c.problem("forwarding", adminwire.Critical, what, cure)}
 	}
 	return nil
 }
 
 // overlaps are other programs' routes into the cluster's networks.
-func (c *Checker) overlaps() []adminapi.Problem {
+func (c *Checker) overlaps() []adminwire.Problem {
 	if c.cfg.Prober == nil {
 		return nil
 	}
 	if what, cure := c.cfg.Prober.Overlaps(); what != "" {
-		return []adminapi.Problem{c.problem("overlap", adminapi.Warning, what, cure)}
+		return []adminwire.Problem{c.problem("overlap", adminwire.Warning, what, cure)}
 	}
 	return nil
 }
 
-func (c *Checker) firewall(ctx context.Context, thorough bool) (all []adminapi.Problem) {
+func (c *Checker) firewall(ctx context.Context, thorough bool) (all []adminwire.Problem) {
 	c.mu.Lock()
 	recent := time.Since(c.open) < firewallEvery
 	c.mu.Unlock()
@@ -175,7 +175,7 @@ func (c *Checker) firewall(ctx context.Context, thorough bool) (all []adminapi.P
 			open = time.Time{}
 		} else if !f.OK {
 			open = time.Time{}
-			all = append(all, c.problem(strings.ReplaceAll(f.Name, " ", "/"), adminapi.Critical, f.Detail, f.Cure))
+			all = append(all, c.problem(strings.ReplaceAll(f.Name, " ", "/"), adminwire.Critical, f.Detail, f.Cure))
 		}
 	}
 	c.mu.Lock()
@@ -185,11 +185,11 @@ func (c *Checker) firewall(ctx context.Context, thorough bool) (all []adminapi.P
 }
 
 // standIns is that the kernel cannot send pods' DNS queries to other peers.
-func (c *Checker) standIns() []adminapi.Problem {
+func (c *Checker) standIns() []adminwire.Problem {
 	if c.cfg.StandIns == nil || c.cfg.StandIns() == nil {
 		return nil
 	}
-	return []adminapi.Problem{c.problem("dns-stand-ins", adminapi.Remark,
+	return []adminwire.Problem{c.problem("dns-stand-ins", adminwire.Remark,
 		"its pods resolve no names while its daemon restarts, because the kernel lacks nft_socket or nft_hash",
 		"run `modprobe -a nft_socket nft_hash` there, or install a kernel that has them; then restart rookery")}
 }

@@ -13,16 +13,17 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
 	"github.com/rundigitalplatform/rookery/admin/check"
 	"github.com/rundigitalplatform/rookery/admin/status"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/network/ingress"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/network/services"
 	"github.com/rundigitalplatform/rookery/node/trial"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -58,12 +59,12 @@ type Prober interface {
 type Ports struct {
 	DNS     func() []dnsserver.Unserved
 	Ingress func() []ingress.Fault
-	Kubelet func() *adminapi.Problem
+	Kubelet func() *adminwire.Problem
 	// Published may be nil.
 	Published func() []services.Unserved
 	// Masqueraded are the peers whose pods do not see the clients of published ports, and PublishedOn the Services
 	// that have pods on one. Both may be nil.
-	Masqueraded func() []network.Peer
+	Masqueraded func() []overlay.Peer
 	PublishedOn func(peer string) []string
 	// ListeningOn are the services on such a peer's own network, whose clients are refused instead. It may be nil.
 	ListeningOn func(peer string) []string
@@ -101,7 +102,7 @@ type Config struct {
 	Firewall func(ctx context.Context, pods netip.Prefix) network.Feature
 	Backups  func() []schedule.Problem
 	// More are the parts that word their problems themselves.
-	More []func() []adminapi.Problem
+	More []func() []adminwire.Problem
 }
 
 // Checker asks the parts. Its methods may be called concurrently.
@@ -124,7 +125,7 @@ func New(cfg Config) *Checker {
 }
 
 // Problems are those that the parts know themselves. thorough: a person waits, and nothing old will do.
-func (c *Checker) Problems(ctx context.Context, thorough bool) []adminapi.Problem {
+func (c *Checker) Problems(ctx context.Context, thorough bool) []adminwire.Problem {
 	all := slices.Concat(c.loops(), c.ports(), c.published(), c.signIns(), c.disks(), c.unenforced(), c.trial(), c.paths(ctx),
 		c.conflicts(), c.forwarding(ctx), c.firewall(ctx, thorough), c.strays(), c.clones(), c.keys(), c.backups(),
 		c.masqueraded(), c.overlaps(), c.standIns(), c.upstreams(), c.shutdownDelay())
@@ -134,18 +135,18 @@ func (c *Checker) Problems(ctx context.Context, thorough bool) []adminapi.Proble
 	return all
 }
 
-func (c *Checker) problem(part, severity, what, do string) adminapi.Problem {
-	return adminapi.OnPeer(c.cfg.Self, part, severity, what, do)
+func (c *Checker) problem(part, severity, what, do string) adminwire.Problem {
+	return adminwire.OnPeer(c.cfg.Self, part, severity, what, do)
 }
 
 // strays are machines that run as peers, and are none.
-func (c *Checker) strays() (all []adminapi.Problem) {
+func (c *Checker) strays() (all []adminwire.Problem) {
 	if c.cfg.Leader() == "" { // this peer may lack the record of one that has joined
 		return nil
 	}
 	for _, s := range c.cfg.Strays() {
-		all = append(all, adminapi.Problem{
-			ID: "stray/" + s.Address.String(), Severity: adminapi.Critical,
+		all = append(all, adminwire.Problem{
+			ID: "stray/" + s.Address.String(), Severity: adminwire.Critical,
 			What: fmt.Sprintf("the machine %s still runs as the peer %s, which was removed, or lost before a restore: "+
 				"its pods may run twice, with their own data", s.Address, s.Name),
 			Do: fmt.Sprintf("stop rookery on %s, save what you need of its volumes, and run `rookery reset` there; "+
@@ -156,13 +157,13 @@ func (c *Checker) strays() (all []adminapi.Problem) {
 }
 
 // clones are machines that have tried to run as this peer.
-func (c *Checker) clones() (all []adminapi.Problem) {
+func (c *Checker) clones() (all []adminwire.Problem) {
 	if c.cfg.Clones == nil {
 		return nil
 	}
 	for _, at := range c.cfg.Clones() {
-		all = append(all, adminapi.Problem{
-			ID: "clone/" + at.String(), Severity: adminapi.Warning,
+		all = append(all, adminwire.Problem{
+			ID: "clone/" + at.String(), Severity: adminwire.Warning,
 			What: fmt.Sprintf("the machine %s is a clone of the peer %s, with the same keys: it runs no pods", at, c.cfg.Self),
 			Do:   fmt.Sprintf("stop rookery on %s, and run `rookery reset` there; then it can join under another name", at),
 		})
@@ -171,7 +172,7 @@ func (c *Checker) clones() (all []adminapi.Problem) {
 }
 
 // keys says that Secrets cannot be read here.
-func (c *Checker) keys() []adminapi.Problem {
+func (c *Checker) keys() []adminwire.Problem {
 	name := c.cfg.Keys.Missing()
 	if name == "" {
 		return nil
@@ -179,47 +180,47 @@ func (c *Checker) keys() []adminapi.Problem {
 	if err := c.cfg.Keys.Unreadable(); err != nil {
 		name += fmt.Sprintf(" (%v)", err)
 	}
-	return []adminapi.Problem{{
-		ID: adminapi.PeerID(c.cfg.Self, "keys"), Severity: adminapi.Critical,
+	return []adminwire.Problem{{
+		ID: adminwire.PeerID(c.cfg.Self, "keys"), Severity: adminwire.Critical,
 		What: fmt.Sprintf("Secrets cannot be read on %s: it does not have their key %s", c.cfg.Self, name),
 		Do: fmt.Sprintf("start or reconnect another peer, which has it; "+
 			"or copy your saved keys to %s, and restart rookery there", c.cfg.Keys.Path()),
 	}}
 }
 
-func (c *Checker) backups() (all []adminapi.Problem) {
+func (c *Checker) backups() (all []adminwire.Problem) {
 	for _, p := range c.cfg.Backups() {
-		problem := adminapi.Problem{ID: p.ID, What: p.What, Do: p.Do, Patience: p.Patience}
+		problem := adminwire.Problem{ID: p.ID, What: p.What, Do: p.Do, Patience: p.Patience}
 		if p.Hidden {
-			problem.Early = adminapi.Hidden
+			problem.Early = adminwire.Hidden
 		}
 		if p.Critical {
-			problem.Severity = adminapi.Critical
+			problem.Severity = adminwire.Critical
 		}
 		all = append(all, problem)
 	}
 	return all
 }
 
-func (c *Checker) disks() (all []adminapi.Problem) {
+func (c *Checker) disks() (all []adminwire.Problem) {
 	self, _ := c.cfg.Member(c.cfg.Self)
 	if f := c.cfg.DataDirAtRest(c.cfg.DataDir); f.Level != check.OK && !self.Full { // else every peer sees it
-		all = append(all, c.problem("disk", adminapi.Critical, f.What+": "+f.Found, f.Cure))
+		all = append(all, c.problem("disk", adminwire.Critical, f.What+": "+f.Found, f.Cure))
 	}
 	for i, d := range c.cfg.Agent.Damage() {
-		all = append(all, c.problem(fmt.Sprint("storage/", i), adminapi.Warning,
+		all = append(all, c.problem(fmt.Sprint("storage/", i), adminwire.Warning,
 			"Podman's storage was damaged: "+d.What+"; "+d.Done, d.Cure))
 	}
 	return all
 }
 
 // trial has what the trial pod could not do.
-func (c *Checker) trial() (all []adminapi.Problem) {
+func (c *Checker) trial() (all []adminwire.Problem) {
 	for _, step := range c.cfg.Agent.Tried().Failed() {
-		problem := c.problem("trial/"+step.Name, adminapi.Warning, step.Found,
+		problem := c.problem("trial/"+step.Name, adminwire.Warning, step.Found,
 			step.Cure+"; then try again there: `rookery check --pod`")
 		if step.Fatal {
-			problem.Severity, problem.What = adminapi.Critical, problem.What+". It takes no new pods"
+			problem.Severity, problem.What = adminwire.Critical, problem.What+". It takes no new pods"
 		}
 		all = append(all, problem)
 	}
@@ -227,7 +228,7 @@ func (c *Checker) trial() (all []adminapi.Problem) {
 }
 
 // unenforced are the limits that this machine's kernel lacks.
-func (c *Checker) unenforced() []adminapi.Problem {
+func (c *Checker) unenforced() []adminwire.Problem {
 	u := c.cfg.Unenforced()
 	if u == (runtime.Unenforced{}) {
 		return nil

@@ -9,13 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/network"
 )
 
-func ids(problems []adminapi.Problem) string {
+func ids(problems []adminwire.Problem) string {
 	var all []string
 	for _, p := range problems {
 		all = append(all, strings.TrimPrefix(p.ID, "peer/h1/"))
@@ -69,7 +69,7 @@ func TestAnOverdueBackupIsHiddenAtFirst(t *testing.T) {
 	c := New(Config{Backups: func() []schedule.Problem {
 		return []schedule.Problem{{Hidden: true, Patience: time.Hour}, {}}
 	}})
-	if got := c.backups(); got[0].Early != adminapi.Hidden || got[0].Patience != time.Hour || got[1].Early != "" {
+	if got := c.backups(); got[0].Early != adminwire.Hidden || got[0].Patience != time.Hour || got[1].Early != "" {
 		t.Errorf("%+v", got)
 	}
 }

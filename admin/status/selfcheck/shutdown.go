@@ -6,12 +6,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/configs"
 )
 
 // shutdownDelay reports that logind would not wait for the grace period of one of this peer's pods.
-func (c *Checker) shutdownDelay() []adminapi.Problem {
+func (c *Checker) shutdownDelay() []adminwire.Problem {
 	if c.cfg.ShutdownDelay == nil {
 		return nil
 	}
@@ -25,7 +25,7 @@ func (c *Checker) shutdownDelay() []adminapi.Problem {
 	if delay == 0 || delay >= longest {
 		return nil
 	}
-	return []adminapi.Problem{c.problem("shutdown", adminapi.Remark,
+	return []adminwire.Problem{c.problem("shutdown", adminwire.Remark,
 		fmt.Sprintf("systemd delays a reboot for %s, but pods may need %s to stop", delay, longest),
 		fmt.Sprintf("write [Login] and InhibitDelayMaxSec=%.0f into /etc/systemd/logind.conf.d/zz-rookery.conf there, "+
 			"then run `systemctl kill -s HUP systemd-logind` and `systemctl restart rookery`", configs.ShutdownDelay.Seconds()))}

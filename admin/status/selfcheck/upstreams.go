@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 )
 
@@ -17,7 +17,7 @@ const (
 )
 
 // upstreams are the DNS servers that fail this peer's pods.
-func (c *Checker) upstreams() (all []adminapi.Problem) {
+func (c *Checker) upstreams() (all []adminwire.Problem) {
 	if c.cfg.Upstreams == nil {
 		return nil
 	}
@@ -27,10 +27,10 @@ func (c *Checker) upstreams() (all []adminapi.Problem) {
 			part = "dns-forward/" + strings.TrimSuffix(f.Domain, ".")
 		}
 		what, do := upstreamTrouble(f)
-		problem := c.problem(part, adminapi.Warning, what, do)
-		problem.Early = adminapi.Remark // the router may boot later, and the server may be a pod
+		problem := c.problem(part, adminwire.Warning, what, do)
+		problem.Early = adminwire.Remark // the router may boot later, and the server may be a pod
 		if f.Expected {
-			problem.Severity, problem.Do = adminapi.Remark, "unless this site has no internet on purpose, "+do
+			problem.Severity, problem.Do = adminwire.Remark, "unless this site has no internet on purpose, "+do
 		}
 		all = append(all, problem)
 	}

@@ -21,6 +21,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/apps/compose/fill"
 	volumes "github.com/rundigitalplatform/rookery/volume"
@@ -98,15 +99,15 @@ func model() *types.Project {
 
 func claim(name, kind, source string) *v1.PersistentVolumeClaim {
 	c := &v1.PersistentVolumeClaim{}
-	c.Name, c.Namespace, c.Annotations = name, "app", map[string]string{compose.SourceAnnotation: source}
-	c.Labels = map[string]string{compose.ProjectLabel: "app", compose.ClaimLabel: kind}
+	c.Name, c.Namespace, c.Annotations = name, "app", map[string]string{alias.SourceAnnotation: source}
+	c.Labels = map[string]string{compose.ProjectLabel: "app", alias.KindLabel: kind}
 	return c
 }
 
 func newPlan() *compose.Plan {
 	plan := &compose.Plan{Namespace: "app"}
-	plan.Objects = append(plan.Objects, claim("data", compose.NamedClaim, "app_data"),
-		claim("shared", compose.NamedClaim, "shared"), claim("db-cache", compose.AnonymousClaim, "db:/data/cache"))
+	plan.Objects = append(plan.Objects, claim("data", alias.Named, "app_data"),
+		claim("shared", alias.Named, "shared"), claim("db-cache", alias.Anonymous, "db:/data/cache"))
 	return plan
 }
 
@@ -184,12 +185,12 @@ func TestWhatCannotBeTakenIsTold(t *testing.T) {
 	wantFinding(t, plan, compose.Warning, "not checked that the project is stopped")
 	wantFinding(t, plan, compose.Warning, "no volume for db:/data/cache")
 
-	_, plan = amended(t, new(docker).start(t).socket, fake.NewClientset(claim("data", compose.NamedClaim, "app_data")))
+	_, plan = amended(t, new(docker).start(t).socket, fake.NewClientset(claim("data", alias.Named, "app_data")))
 	wantFinding(t, plan, compose.Refusal, "volumes.data: the claim data exists with data of its own")
 }
 
 func TestPlainUpNoticesOldVolumesAndAnInterruptedAdoption(t *testing.T) {
-	d, waiting := new(docker).start(t), claim("data", compose.NamedClaim, "app_data")
+	d, waiting := new(docker).start(t), claim("data", alias.Named, "app_data")
 	notice := func(place string, claims map[string]*v1.PersistentVolumeClaim) *compose.Plan {
 		plan := newPlan()
 		if err := Notice(t.Context(), fill.Filler{API: fake.NewClientset()}, model(), plan, claims, []string{place}); err != nil {
@@ -201,7 +202,7 @@ func TestPlainUpNoticesOldVolumesAndAnInterruptedAdoption(t *testing.T) {
 		wantFinding(t, notice(place, nil), compose.Warning, "volumes.data: it begins empty")
 		wantFinding(t, notice(place, nil), compose.Warning, "delete pvc data`") // and no other volume
 	}
-	claims := map[string]*v1.PersistentVolumeClaim{"data": waiting, "shared": claim("shared", compose.NamedClaim, "shared")}
+	claims := map[string]*v1.PersistentVolumeClaim{"data": waiting, "shared": claim("shared", alias.Named, "shared")}
 	if plan := notice(d.dir, claims); len(plan.Findings) > 0 {
 		t.Errorf("a second up says %v", plan.Findings)
 	}

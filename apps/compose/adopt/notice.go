@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/apps/compose/fill"
 )
@@ -42,8 +43,8 @@ func Notice(ctx context.Context, filler fill.Filler, model *types.Project, plan 
 		}
 	}
 	for _, claim := range claimsOf(plan) {
-		name := claim.Annotations[compose.SourceAnnotation]
-		if claims[claim.Name] != nil || claim.Labels[compose.ClaimLabel] != compose.NamedClaim {
+		name := claim.Annotations[alias.SourceAnnotation]
+		if claims[claim.Name] != nil || claim.Labels[alias.KindLabel] != alias.Named {
 			continue
 		}
 		if dir := filledVolume(ctx, name, places); dir != "" {

@@ -15,6 +15,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/apps/compose/fill"
@@ -77,7 +78,7 @@ func (a *Adoption) take(plan *compose.Plan, claim *v1.PersistentVolumeClaim, nam
 	switch old, dir := a.claims[claim.Name], a.volumes[name]; {
 	case dir == "" && old == nil:
 		find(plan, compose.Warning, key, "%s has no volume for %s, so that begins as in a new project",
-			a.from, claim.Annotations[compose.SourceAnnotation])
+			a.from, claim.Annotations[alias.SourceAnnotation])
 	case dir == "":
 	case old != nil && !adopted(old):
 		find(plan, compose.Refusal, key, "the claim %s exists with data of its own, which is never overwritten. To replace it with "+
@@ -107,15 +108,15 @@ func (a *Adoption) mark(claim *v1.PersistentVolumeClaim, name string) {
 	}
 	for _, v := range a.model.Volumes {
 		if bool(v.External) && v.Name == name {
-			delete(claim.Labels, compose.ClaimLabel)
-			delete(claim.Annotations, compose.SourceAnnotation)
+			delete(claim.Labels, alias.KindLabel)
+			delete(claim.Annotations, alias.SourceAnnotation)
 		}
 	}
 }
 
 // adopted tells whether an adoption has made a claim that is not for a directory.
 func adopted(claim *v1.PersistentVolumeClaim) bool {
-	kind := claim.Labels[compose.ClaimLabel]
+	kind := claim.Labels[alias.KindLabel]
 	return claim.Labels[compose.ProjectLabel] != "" && (kind == "" || compose.Disposable(claim)) &&
 		(claim.Annotations[volumes.ImportAnnotation] == volumes.ImportFirst || claim.Annotations[compose.FilledAnnotation] != "")
 }
@@ -132,8 +133,8 @@ func claimsOf(plan *compose.Plan) (all []*v1.PersistentVolumeClaim) {
 
 // volumeOf returns the engine's name of the volume that a claim stands for, if it has one, and the key for a finding.
 func (o *Original) volumeOf(claim *v1.PersistentVolumeClaim) (name, key string) {
-	source := claim.Annotations[compose.SourceAnnotation]
-	if claim.Labels[compose.ClaimLabel] == compose.NamedClaim {
+	source := claim.Annotations[alias.SourceAnnotation]
+	if claim.Labels[alias.KindLabel] == alias.Named {
 		return source, keyOf(o.model, source)
 	}
 	service, target, _ := strings.Cut(source, ":")

@@ -11,6 +11,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 )
@@ -181,7 +182,7 @@ func (d Decision) borrow(s found, before compose.Folder) (f compose.Folder, can 
 func (d Decision) checkUnmoved(f compose.Folder) error {
 	for _, claim := range d.Site.Claims {
 		e := d.entry(claim)
-		if e.State != folder.Attached || e.File || e.Path == f.Path || claim.Annotations[compose.SourceAnnotation] != f.Top {
+		if e.State != folder.Attached || e.File || e.Path == f.Path || claim.Annotations[alias.SourceAnnotation] != f.Top {
 			continue
 		}
 		if there, err := d.Disk.Look(e.Path); err != nil || !there.Missing {
@@ -199,12 +200,12 @@ func (d Decision) inClaim(s found) (f compose.Folder, has bool) {
 	copied := false
 	for _, name := range slices.Sorted(maps.Keys(d.Site.Claims)) {
 		claim := d.Site.Claims[name]
-		kind, top := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
+		kind, top := claim.Labels[alias.KindLabel], claim.Annotations[alias.SourceAnnotation]
 		entry := d.entry(claim)
 		if !d.IsOriginal(claim) || entry.State == folder.Released || entry.State == folder.Importing {
 			continue
 		}
-		in := compose.Folder{Top: top, Path: entry.Path, File: kind == compose.FileClaim}
+		in := compose.Folder{Top: top, Path: entry.Path, File: kind == alias.File}
 		if entry.Path != "" && !in.File && folder.Contains(entry.Path, s.is.Path) {
 			in.Sub = below(entry.Path, s.is.Path)
 			return in, true

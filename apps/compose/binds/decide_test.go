@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 )
@@ -41,7 +42,7 @@ func (disk) HardLinks(copied, staying []string) (HardLinks, error) {
 // withClaim gives a source a claim, and with a state a folder on this machine.
 func withClaim(source string, state folder.State) func(*Decision) {
 	return func(d *Decision) {
-		claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: source, Annotations: map[string]string{compose.SourceAnnotation: source}}}
+		claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: source, Annotations: map[string]string{alias.SourceAnnotation: source}}}
 		if d.Site.Claims[source] = claim; state != "" {
 			claim.Annotations[folder.StatusAnnotation] = `{"peer":"a"}`
 			d.Entries = append(d.Entries, folder.Entry{Namespace: "app", Claim: source, Path: path.Join("/app", source), State: state})

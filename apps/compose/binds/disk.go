@@ -18,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 	"github.com/rundigitalplatform/rookery/internal/longpath"
+	"github.com/rundigitalplatform/rookery/internal/seal"
 	"github.com/rundigitalplatform/rookery/volume/exposed"
 )
 
@@ -95,7 +96,7 @@ func hasProjects(path string) bool {
 }
 
 func isSealed(path string) bool {
-	seals, _ := mountinfo.GetMounts(mountinfo.FSTypeFilter(folder.SealType)) // without them, the path's own error is told
+	seals, _ := mountinfo.GetMounts(mountinfo.FSTypeFilter(seal.Type)) // without them, the path's own error is told
 	return slices.ContainsFunc(seals, func(m *mountinfo.Info) bool { return m.Mountpoint == path })
 }
 

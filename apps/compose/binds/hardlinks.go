@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/internal/longpath"
@@ -86,7 +87,7 @@ func outermost(dirs []string) (outer []string) {
 
 func (d Decision) hasClaim(source string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(d.Site.Claims)), func(claim *v1.PersistentVolumeClaim) bool {
-		return d.IsOriginal(claim) && claim.Annotations[compose.SourceAnnotation] == source
+		return d.IsOriginal(claim) && claim.Annotations[alias.SourceAnnotation] == source
 	})
 }
 

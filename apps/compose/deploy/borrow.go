@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
@@ -23,7 +24,7 @@ import (
 // othersFolders returns the claims of other projects that have a live folder, or had one; none for a user who may not
 // list them.
 func (p *Project) othersFolders(ctx context.Context) ([]v1.PersistentVolumeClaim, error) {
-	all, err := p.api.CoreV1().PersistentVolumeClaims("").List(ctx, metav1.ListOptions{LabelSelector: compose.ClaimLabel})
+	all, err := p.api.CoreV1().PersistentVolumeClaims("").List(ctx, metav1.ListOptions{LabelSelector: alias.KindLabel})
 	if apierrors.IsForbidden(err) {
 		return nil, nil
 	} else if err != nil {

@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/alias"
-	"github.com/rundigitalplatform/rookery/api/compose"
 )
 
 // deleteClaims deletes the project's claims that are chosen and that no pod needs, and waits until they are gone.
@@ -94,10 +93,10 @@ func (p *Project) awaitClaims(ctx context.Context, such func(*object) bool) erro
 
 // ownerOf is the service whose anonymous volume a claim is; "": it is another kind of claim.
 func ownerOf(claim *v1.PersistentVolumeClaim) string {
-	if claim.Labels[compose.ClaimLabel] != compose.AnonymousClaim {
+	if claim.Labels[alias.KindLabel] != alias.Anonymous {
 		return ""
 	}
-	service, _, _ := strings.Cut(claim.Annotations[compose.SourceAnnotation], ":")
+	service, _, _ := strings.Cut(claim.Annotations[alias.SourceAnnotation], ":")
 	return service
 }
 
@@ -156,5 +155,5 @@ func (u *upgrade) pruneCopies(ctx context.Context) error {
 }
 
 func isCopy(claim metav1.Object) bool {
-	return claim.GetLabels()[compose.ClaimLabel] == compose.CopyClaim
+	return claim.GetLabels()[alias.KindLabel] == alias.Copy
 }

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
@@ -110,7 +111,7 @@ func (o DownOptions) hasVolume(claim *v1.PersistentVolumeClaim, leaving []*workl
 		return mounted || enabled || o.RemoveOrphans && !disabled
 	}
 	for _, volume := range o.Model.Volumes {
-		if volume.Name == claim.Annotations[compose.SourceAnnotation] {
+		if volume.Name == claim.Annotations[alias.SourceAnnotation] {
 			return !bool(volume.External)
 		}
 	}

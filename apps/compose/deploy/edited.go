@@ -14,9 +14,10 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/apps/compose/images"
-	"github.com/rundigitalplatform/rookery/apps/compose/survey"
+	"github.com/rundigitalplatform/rookery/apps/compose/projectdir"
 )
 
 // Edit is a project whose files have no directory of their own, as those from the console. The client has to be
@@ -164,8 +165,8 @@ func (u *upgrade) hasData(source string) bool {
 		return true
 	}
 	for _, claim := range u.survey.Site.Claims {
-		kind, of := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
-		if (kind == compose.DirectoryClaim || kind == compose.FileClaim) && isWithin(source, of) {
+		kind, of := claim.Labels[alias.KindLabel], claim.Annotations[alias.SourceAnnotation]
+		if (kind == alias.Directory || kind == alias.File) && isWithin(source, of) {
 			return true
 		}
 	}
@@ -202,7 +203,7 @@ func (p *Project) Delete(ctx context.Context) error {
 	if err := p.deleteClaims(ctx, live, nil, func(*v1.PersistentVolumeClaim) bool { return true }); err != nil {
 		return err
 	}
-	for _, k := range []key{{kindSecret, compose.FilesName}, {kindConfigMap, survey.RecordName}, {kindConfigMap, recordName}} {
+	for _, k := range []key{{kindSecret, compose.FilesName}, {kindConfigMap, projectdir.SiteName}, {kindConfigMap, recordName}} {
 		if o := live[k]; o != nil && (k.kind != kindSecret || o.Object["type"] == string(filesType)) {
 			if err := p.delete(ctx, k.kind, o, nil); err != nil {
 				return err

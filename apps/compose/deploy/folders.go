@@ -18,10 +18,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/apps/compose/binds"
-	"github.com/rundigitalplatform/rookery/apps/compose/survey"
+	"github.com/rundigitalplatform/rookery/apps/compose/projectdir"
 	"github.com/rundigitalplatform/rookery/apps/compose/translate"
 	"github.com/rundigitalplatform/rookery/internal/host/inotify"
 )
@@ -110,7 +111,7 @@ func (u *upgrade) isNew() bool {
 			return false
 		}
 	}
-	return len(u.before.workloads) == 0 && u.before.objects[key{kindConfigMap, survey.RecordName}] == nil
+	return len(u.before.workloads) == 0 && u.before.objects[key{kindConfigMap, projectdir.SiteName}] == nil
 }
 
 func (u *upgrade) chooseFolders(ctx context.Context, sources []binds.Source) (map[string]compose.Folder, error) {
@@ -263,7 +264,7 @@ func (p *Project) followLinks(ctx context.Context, model *types.Project, folders
 		now, _, refused := dirs.Resolve(s.Path)
 		_, unresolved := os.Stat(now)
 		claim := first(slices.Collect(maps.Values(claims)), func(c *v1.PersistentVolumeClaim) bool {
-			return f.File && f.Top == s.Key && c.Annotations[compose.SourceAnnotation] == s.Key && folder.StatusOf(c).Peer == folders.Peer
+			return f.File && f.Top == s.Key && c.Annotations[alias.SourceAnnotation] == s.Key && folder.StatusOf(c).Peer == folders.Peer
 		})
 		switch {
 		case refused != nil:

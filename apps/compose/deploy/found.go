@@ -13,6 +13,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/apps/compose/binds"
@@ -132,7 +133,7 @@ func (r recovery) plannedClaims(places map[string]found.Place, data []folder.Fou
 		if !is {
 			continue
 		}
-		_, placed := places[claim.Annotations[compose.SourceAnnotation]]
+		_, placed := places[claim.Annotations[alias.SourceAnnotation]]
 		old, ofPath := r.u.survey.Site.Claims[claim.Name], translate.IsOfPath(claim)
 		if old != nil && !r.u.has(old) && (ofPath || old.Status.Phase != v1.ClaimBound) {
 			claim.Spec.VolumeName = old.Spec.VolumeName
@@ -229,8 +230,8 @@ func (r recovery) take(ctx context.Context, item found.Item) error {
 // register makes a place the folder of a claim that has its data. One that was restored by hand gets its source first.
 func (r recovery) register(ctx context.Context, claim *v1.PersistentVolumeClaim, place found.Place) error {
 	source := map[string]any{
-		"labels":      map[string]string{compose.ClaimLabel: claim.Labels[compose.ClaimLabel]},
-		"annotations": map[string]string{compose.SourceAnnotation: claim.Annotations[compose.SourceAnnotation]},
+		"labels":      map[string]string{alias.KindLabel: claim.Labels[alias.KindLabel]},
+		"annotations": map[string]string{alias.SourceAnnotation: claim.Annotations[alias.SourceAnnotation]},
 	}
 	if err := r.u.patch(ctx, key{kindClaim, claim.Name}, source, "metadata"); err != nil {
 		return err

@@ -59,15 +59,15 @@ func (p *Project) namedClaims(ctx context.Context, model *types.Project) (map[st
 	named, keys := map[string]string{}, model.VolumeNames()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		claim := all[name]
-		source := claim.Annotations[compose.SourceAnnotation]
+		source := claim.Annotations[alias.SourceAnnotation]
 		i := slices.IndexFunc(keys, func(key string) bool { return model.Volumes[key].Name == source })
 		switch awaits, err := (fill.Filler{API: p.api}).Awaits(ctx, claim); {
 		case err != nil:
 			return nil, err
 		case awaits || claim.Status.Phase != v1.ClaimBound: // it has never had files
-		case claim.Labels[compose.ClaimLabel] == compose.NamedClaim && i >= 0 && len(model.Volumes[keys[i]].DriverOpts) == 0:
+		case claim.Labels[alias.KindLabel] == alias.Named && i >= 0 && len(model.Volumes[keys[i]].DriverOpts) == 0:
 			named[keys[i]] = name
-		case compose.Disposable(claim) || claim.Labels[compose.ClaimLabel] == "":
+		case compose.Disposable(claim) || claim.Labels[alias.KindLabel] == "":
 			p.warn("volumes", "the claim %s is not copied, because its volume is anonymous, external, has driver_opts, or "+
 				"is not in the files and profiles: `rookery volumes export %[1]s` gets its files", alias.Name(claim))
 		}

@@ -10,6 +10,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
@@ -21,7 +22,7 @@ func (p *Project) noteKeptClaims(live inventory, deleted func(*v1.PersistentVolu
 	var folders, others []*v1.PersistentVolumeClaim
 	for _, claim := range claims {
 		switch {
-		case claim.Labels[compose.ClaimLabel] == "" || deleted(claim) || len(claimref.Borrowers(claim)) > 0:
+		case claim.Labels[alias.KindLabel] == "" || deleted(claim) || len(claimref.Borrowers(claim)) > 0:
 		case folder.StatusOf(claim).Peer != "":
 			folders = append(folders, claim)
 		default:
@@ -63,7 +64,7 @@ func formerFolders(site compose.Site) (all []*v1.PersistentVolumeClaim) {
 	for _, name := range slices.Sorted(maps.Keys(site.Claims)) {
 		claim, status := site.Claims[name], folder.StatusOf(site.Claims[name])
 		if status.Peer != "" && len(claimref.Borrowers(claim)) == 0 && !slices.ContainsFunc(sources, func(f compose.Folder) bool {
-			return f.Top == claim.Annotations[compose.SourceAnnotation] || f.Borrowed != "" && folder.Contains(f.Path, status.Path)
+			return f.Top == claim.Annotations[alias.SourceAnnotation] || f.Borrowed != "" && folder.Contains(f.Path, status.Path)
 		}) {
 			all = append(all, claim)
 		}
@@ -73,7 +74,7 @@ func formerFolders(site compose.Site) (all []*v1.PersistentVolumeClaim) {
 
 // isSuperseded tells another project's released folder that is one of these now, or may be after a renamed directory.
 func isSuperseded(claim *v1.PersistentVolumeClaim, now compose.Folders) bool {
-	was, f := folder.StatusOf(claim), now.Sources[claim.Annotations[compose.SourceAnnotation]]
+	was, f := folder.StatusOf(claim), now.Sources[claim.Annotations[alias.SourceAnnotation]]
 	return was.Peer == now.Peer && was.State == folder.Released && len(claimref.Borrowers(claim)) == 0 &&
 		f.Path != "" && f.Borrowed == "" && (f.Path == was.Path || !exists(was.Path))
 }
@@ -82,7 +83,7 @@ func isSuperseded(claim *v1.PersistentVolumeClaim, now compose.Folders) bool {
 func (p *Project) noteClaims(format string, claims []*v1.PersistentVolumeClaim) {
 	var sources, names []string
 	for _, claim := range claims {
-		sources = append(sources, cmp.Or(folder.StatusOf(claim).Path, claim.Annotations[compose.SourceAnnotation]))
+		sources = append(sources, cmp.Or(folder.StatusOf(claim).Path, claim.Annotations[alias.SourceAnnotation]))
 		names = append(names, claim.Name)
 	}
 	if len(names) > 0 {

@@ -5,6 +5,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 )
@@ -12,7 +13,7 @@ import (
 func TestClaimsThatAreLeftBehind(t *testing.T) {
 	here := t.TempDir()
 	claim := &v1.PersistentVolumeClaim{}
-	claim.Annotations = map[string]string{compose.SourceAnnotation: "data"}
+	claim.Annotations = map[string]string{alias.SourceAnnotation: "data"}
 	for name, c := range map[string]struct {
 		was                string
 		now                compose.Folder

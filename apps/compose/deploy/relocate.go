@@ -17,6 +17,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
@@ -44,11 +45,11 @@ func twinsOf(model *types.Project, folders compose.Folders, claims map[string]*v
 	}
 	for _, name := range slices.Sorted(maps.Keys(claims)) {
 		claim := claims[name]
-		t := twin{source: claim.Annotations[compose.SourceAnnotation], live: folder.StatusOf(claim), since: claim.CreationTimestamp.Time}
+		t := twin{source: claim.Annotations[alias.SourceAnnotation], live: folder.StatusOf(claim), since: claim.CreationTimestamp.Time}
 		if _, mounted := written[t.source]; !mounted || !translate.IsOfPath(claim) {
 			continue
 		}
-		t.Entry = folder.Entry{Namespace: claim.Namespace, Claim: name, Path: t.source, File: claim.Labels[compose.ClaimLabel] == compose.FileClaim}
+		t.Entry = folder.Entry{Namespace: claim.Namespace, Claim: name, Path: t.source, File: claim.Labels[alias.KindLabel] == alias.File}
 		if !path.IsAbs(t.source) {
 			t.Path = path.Join(model.WorkingDir, t.source)
 		}

@@ -10,7 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/alias"
 )
 
 // RemoveOptions are the flags of `rm`.
@@ -56,7 +56,7 @@ func (p *Project) Remove(ctx context.Context, services []string, o RemoveOptions
 		return err
 	}
 	return p.deleteClaims(ctx, live, staying, func(claim *v1.PersistentVolumeClaim) bool {
-		return claim.Labels[compose.ClaimLabel] == compose.AnonymousClaim &&
+		return claim.Labels[alias.KindLabel] == alias.Anonymous &&
 			slices.ContainsFunc(leaving, func(w *workload) bool { return w.mounts(claim.Name) })
 	})
 }

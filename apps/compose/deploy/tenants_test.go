@@ -14,6 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/confinement"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/apps/compose/projectdir"
 	"github.com/rundigitalplatform/rookery/apps/compose/survey"
 	"github.com/rundigitalplatform/rookery/apps/compose/translate"
 	"github.com/rundigitalplatform/rookery/internal/testing/poll"
@@ -37,7 +38,7 @@ func TestOnlyAnAdministratorRecordsLiveFolders(t *testing.T) {
 	u, tenant := newTenant(t, "tenant-site")
 	record := func(f compose.Folders) *v1.ConfigMap {
 		return &v1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: survey.RecordName}, Data: map[string]string{"site.json": `{"folders":` + jsonOf(f) + `}`},
+			ObjectMeta: metav1.ObjectMeta{Name: projectdir.SiteName}, Data: map[string]string{"site.json": `{"folders":` + jsonOf(f) + `}`},
 		}
 	}
 	live := compose.Folders{Mode: compose.LiveFolders}

@@ -14,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
@@ -225,11 +226,11 @@ services:
 volumes: {named: , debug: }`
 	earlier := strings.NewReplacer(`"/anonymous"`, `"/anonymous", "dropped:/dropped"`, "{named:", "{dropped: , named:")
 	u.must(u.up(earlier.Replace(file), UpOptions{}, "debug"))
-	for name, kind := range map[string]string{"directory": compose.DirectoryClaim, "external": ""} {
+	for name, kind := range map[string]string{"directory": alias.Directory, "external": ""} {
 		claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name}}
 		named, err := admin.CoreV1().PersistentVolumeClaims(u.name).Get(t.Context(), "named", metav1.GetOptions{})
 		u.must(err)
-		claim.Labels = map[string]string{compose.ProjectLabel: u.name, compose.ClaimLabel: kind}
+		claim.Labels = map[string]string{compose.ProjectLabel: u.name, alias.KindLabel: kind}
 		claim.Spec.AccessModes, claim.Spec.Resources = named.Spec.AccessModes, named.Spec.Resources
 		_, err = admin.CoreV1().PersistentVolumeClaims(u.name).Create(t.Context(), claim, metav1.CreateOptions{})
 		u.must(err)

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/alias"
 )
 
 // checkVolumeNames refuses a new volume whose `name` another project's volume has. Docker would share that volume, and
@@ -22,7 +22,7 @@ func (u *upgrade) checkVolumeNames(ctx context.Context) error {
 		if name == u.model.Name+"_"+key || !u.createsVolume(name) {
 			continue
 		}
-		all, err := u.api.CoreV1().PersistentVolumeClaims("").List(ctx, metav1.ListOptions{LabelSelector: compose.ClaimLabel})
+		all, err := u.api.CoreV1().PersistentVolumeClaims("").List(ctx, metav1.ListOptions{LabelSelector: alias.KindLabel})
 		if apierrors.IsForbidden(err) { // the volumes of other projects are not this user's data
 			u.note(path, "volumes belong to their project: another project that names %s has its own", name)
 			continue
@@ -49,5 +49,5 @@ func (u *upgrade) createsVolume(name string) bool {
 }
 
 func isVolumeNamed(claim *v1.PersistentVolumeClaim, name string) bool {
-	return claim.Labels[compose.ClaimLabel] == compose.NamedClaim && claim.Annotations[compose.SourceAnnotation] == name
+	return claim.Labels[alias.KindLabel] == alias.Named && claim.Annotations[alias.SourceAnnotation] == name
 }

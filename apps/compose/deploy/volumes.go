@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/alias"
 )
 
 // Volumes returns the names that Docker would give the named volumes of these services, or of all, sorted.
@@ -15,8 +15,8 @@ func (p *Project) Volumes(ctx context.Context, services []string) (names []strin
 	}
 	for _, claim := range s.objects.of(kindClaim) {
 		mounted := slices.ContainsFunc(s.selected(services), func(w *workload) bool { return w.mounts(claim.GetName()) })
-		if claim.GetLabels()[compose.ClaimLabel] == compose.NamedClaim && (mounted || len(services) == 0) {
-			names = append(names, claim.GetAnnotations()[compose.SourceAnnotation])
+		if claim.GetLabels()[alias.KindLabel] == alias.Named && (mounted || len(services) == 0) {
+			names = append(names, claim.GetAnnotations()[alias.SourceAnnotation])
 		}
 	}
 	slices.Sort(names)

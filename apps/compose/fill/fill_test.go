@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/internal/testing/deepdir"
@@ -39,7 +40,7 @@ type site struct {
 func newSite(t *testing.T, await func(*v1.PersistentVolume)) *site {
 	privileged.Require(t)
 	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "app", Name: "data"}}
-	claim.Labels = map[string]string{compose.ClaimLabel: compose.DirectoryClaim}
+	claim.Labels = map[string]string{alias.KindLabel: alias.Directory}
 	pv, err := volume.Provision(claim, volume.Classes()[0], "h1", nil)
 	if err != nil {
 		t.Fatal(err)

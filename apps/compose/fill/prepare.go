@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/compose/facts"
 	"github.com/rundigitalplatform/rookery/api/folder"
@@ -56,7 +57,7 @@ func (f Filler) warnOfFormerProjects(ctx context.Context, plan *compose.Plan,
 	if len(fresh) == 0 || id == "" {
 		return nil
 	}
-	all, err := f.API.CoreV1().PersistentVolumeClaims("").List(ctx, metav1.ListOptions{LabelSelector: compose.ClaimLabel})
+	all, err := f.API.CoreV1().PersistentVolumeClaims("").List(ctx, metav1.ListOptions{LabelSelector: alias.KindLabel})
 	if apierrors.IsForbidden(err) { // a user of one namespace has no other
 		return nil
 	} else if err != nil {

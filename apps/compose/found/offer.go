@@ -9,7 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/folder"
 )
 
@@ -43,7 +43,7 @@ func Items(claims []*v1.PersistentVolumeClaim, places map[string]Place) (all []I
 	for _, claim := range claims {
 		item := Item{Claim: claim}
 		if isOfPath(claim) {
-			item.Place = places[claim.Annotations[compose.SourceAnnotation]]
+			item.Place = places[claim.Annotations[alias.SourceAnnotation]]
 		}
 		all = append(all, item)
 	}
@@ -121,8 +121,8 @@ func (o *Offer) add(item Item, span func(path string) (folder.Span, error)) (err
 }
 
 func isOfPath(claim *v1.PersistentVolumeClaim) bool {
-	kind := claim.Labels[compose.ClaimLabel]
-	return kind == compose.DirectoryClaim || kind == compose.FileClaim
+	kind := claim.Labels[alias.KindLabel]
+	return kind == alias.Directory || kind == alias.File
 }
 
 // bestFirst puts newer data first, and of one age a primary before its copy. Refused data has no time, and comes last.

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
@@ -155,7 +156,7 @@ func (all Objects) Projects() (projects []Project) {
 func (n *namespace) folders(recorded compose.Folders) (all []Folder) {
 	slices.SortFunc(n.claims, func(a, b *v1.PersistentVolumeClaim) int { return strings.Compare(a.Name, b.Name) })
 	for _, claim := range n.claims {
-		source := claim.Annotations[compose.SourceAnnotation]
+		source := claim.Annotations[alias.SourceAnnotation]
 		f := recorded.Sources[source]
 		if source == "" || f.Top != source || f.Stays != "" || folder.StatusOf(claim).Path == "" || claim.DeletionTimestamp != nil {
 			continue

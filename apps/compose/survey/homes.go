@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/compose/facts"
 )
 
 // Observe sets the site's homes: those that workloads are seen to have now, and the recorded ones for all else.
@@ -19,7 +20,7 @@ func (s *Survey) Observe(seen compose.Homes) {
 	s.Site.Homes = s.record.Homes
 	for _, home := range seen {
 		local := slices.ContainsFunc(home.Peers, func(peer string) bool {
-			var file compose.HostFile // what is not known counts as data
+			var file facts.File // what is not known counts as data
 			if known := s.record.Machines[peer].Paths[home.Path]; known != nil {
 				file = *known
 			}

@@ -19,9 +19,6 @@ import (
 	"github.com/rundigitalplatform/rookery/apps/compose/projectdir"
 )
 
-// RecordName is the ConfigMap, in a project's namespace, that has the last survey. It outlasts `down`, as the data does.
-const RecordName = projectdir.SiteName
-
 const recordKey = projectdir.SiteKey
 
 // record is the content of [RecordName].
@@ -46,17 +43,17 @@ type machine struct {
 }
 
 func (s *Survey) readRecord(ctx context.Context) error {
-	stored, err := s.api.ConfigMaps(s.options.Namespace).Get(ctx, RecordName, metav1.GetOptions{})
+	stored, err := s.api.ConfigMaps(s.options.Namespace).Get(ctx, projectdir.SiteName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // who may not read it cannot apply the project either
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read the ConfigMap %s/%s: %w", s.options.Namespace, RecordName, err)
+		return fmt.Errorf("read the ConfigMap %s/%s: %w", s.options.Namespace, projectdir.SiteName, err)
 	}
 	s.record.stored = stored
 	if err := json.Unmarshal([]byte(stored.Data[recordKey]), &s.record); err != nil {
 		return fmt.Errorf("read the ConfigMap %s/%s: %w; delete it, and the project's images and pins are chosen again",
-			s.options.Namespace, RecordName, err)
+			s.options.Namespace, projectdir.SiteName, err)
 	}
 	return nil
 }
@@ -133,7 +130,7 @@ func (s *Survey) writeRecord(ctx context.Context) error {
 	all := s.api.ConfigMaps(s.options.Namespace)
 	next := &v1.ConfigMap{Data: map[string]string{recordKey: string(text)}}
 	if s.record.stored == nil {
-		next.Name = RecordName
+		next.Name = projectdir.SiteName
 		next, err = all.Create(ctx, next, metav1.CreateOptions{})
 	} else {
 		next.ObjectMeta = s.record.stored.ObjectMeta
@@ -143,7 +140,7 @@ func (s *Survey) writeRecord(ctx context.Context) error {
 		return fmt.Errorf("another command has changed the project %s meanwhile: run this again", s.options.Namespace)
 	}
 	if err != nil {
-		return fmt.Errorf("write the ConfigMap %s/%s: %w", s.options.Namespace, RecordName, err)
+		return fmt.Errorf("write the ConfigMap %s/%s: %w", s.options.Namespace, projectdir.SiteName, err)
 	}
 	s.record.stored = next
 	return nil

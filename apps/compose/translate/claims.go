@@ -39,7 +39,7 @@ const (
 // somebody has restored beside it has the same label and annotation.
 func (m *mounting) hasClaim(name, kind, source string) bool {
 	claim := m.site.Claims[name]
-	return claim != nil && claim.Labels[compose.ClaimLabel] == kind && claim.Annotations[compose.SourceAnnotation] == source
+	return claim != nil && claim.Labels[alias.KindLabel] == kind && claim.Annotations[alias.SourceAnnotation] == source
 }
 
 // addClaim puts a claim into the plan and returns it; nil: the plan has it already.
@@ -49,8 +49,8 @@ func (m *mounting) addClaim(key, name, kind, source string, wishes claimExtensio
 	}
 	m.made["claim/"+name] = true
 	claim := &v1.PersistentVolumeClaim{ObjectMeta: m.meta(name)}
-	claim.Labels[compose.ClaimLabel] = kind
-	claim.Annotations = map[string]string{compose.SourceAnnotation: source}
+	claim.Labels[alias.KindLabel] = kind
+	claim.Annotations = map[string]string{alias.SourceAnnotation: source}
 	volume.SetUnlimited(&claim.ObjectMeta, wishes.Size == "")
 	key += "." + extensionKey
 	if wishes.Local && cmp.Or(wishes.Class, volume.KindLocal) != volume.KindLocal {
@@ -181,8 +181,8 @@ func (m *mounting) warnOfStranded() {
 		if len(fresh) == 0 || !m.dropped(claim) {
 			continue
 		}
-		source := claim.Annotations[compose.SourceAnnotation]
-		if claim.Labels[compose.ClaimLabel] != compose.NamedClaim {
+		source := claim.Annotations[alias.SourceAnnotation]
+		if claim.Labels[alias.KindLabel] != alias.Named {
 			source = shown(source)
 		}
 		m.warn("volumes", "the claim %s has the data of %s, which the files no longer name, and the new claim %s begins "+
@@ -192,14 +192,14 @@ func (m *mounting) warnOfStranded() {
 
 // dropped tells whether a claim is of a named volume or a relative path that no service of any profile has.
 func (m *mounting) dropped(claim *v1.PersistentVolumeClaim) bool {
-	kind, source := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
+	kind, source := claim.Labels[alias.KindLabel], claim.Annotations[alias.SourceAnnotation]
 	if !isLasting(claim) || m.made["claim/"+claim.Name] || !m.hasCopy(claim.Name) {
 		return false
 	}
 	for _, s := range m.project.AllServices() {
 		for _, mount := range s.Volumes {
-			if kind == compose.NamedClaim && m.project.Volumes[mount.Source].Name == source ||
-				kind != compose.NamedClaim && below(mount.Source, m.place(source)) {
+			if kind == alias.Named && m.project.Volumes[mount.Source].Name == source ||
+				kind != alias.Named && below(mount.Source, m.place(source)) {
 				return false
 			}
 		}
@@ -209,5 +209,5 @@ func (m *mounting) dropped(claim *v1.PersistentVolumeClaim) bool {
 
 // isLasting tells a claim that has a service's data under a name that the files give it.
 func isLasting(claim *v1.PersistentVolumeClaim) bool {
-	return slices.Contains([]string{compose.NamedClaim, compose.DirectoryClaim, compose.FileClaim}, claim.Labels[compose.ClaimLabel])
+	return slices.Contains([]string{alias.Named, alias.Directory, alias.File}, claim.Labels[alias.KindLabel])
 }

@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/hostpath"
 	"github.com/rundigitalplatform/rookery/apps/compose/binds"
@@ -18,7 +19,7 @@ func OfMachine(source string) bool { return hostpath.OfEveryMachine(source) || e
 
 // IsOfPath tells the claim of a bind mount from all others, also from a copy of it that was restored beside it.
 func IsOfPath(claim *v1.PersistentVolumeClaim) bool {
-	return claim.Name == treeClaim(claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation])
+	return claim.Name == treeClaim(claim.Labels[alias.KindLabel], claim.Annotations[alias.SourceAnnotation])
 }
 
 // folderOf is what was decided about a mount's source; zero: nothing.
@@ -28,9 +29,9 @@ func (t *translation) folderOf(u user) compose.Folder {
 
 // mountFolder mounts a live folder's claim.
 func (m *mounting) mountFolder(u user, f compose.Folder, all []user) {
-	kind, sub := compose.DirectoryClaim, f.Sub
+	kind, sub := alias.Directory, f.Sub
 	if f.File {
-		kind, sub = compose.FileClaim, compose.ClaimedFile
+		kind, sub = alias.File, compose.ClaimedFile
 	}
 	tr := &tree{kind: kind, relative: f.Top, source: f.Path, claim: treeClaim(kind, f.Top)}
 	tr.users = slices.DeleteFunc(slices.Clone(all), func(other user) bool { return m.folderOf(other).Top != f.Top })

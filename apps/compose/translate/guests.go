@@ -10,7 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/alias"
 )
 
 // isGuest tells whether a service that uses another's network has a pod of its own, so that an edit leaves the other alone.
@@ -95,5 +95,5 @@ func (t *translation) claimOfNetwork(group []*pod) string {
 }
 
 func isFolder(claim *v1.PersistentVolumeClaim) bool {
-	return isLasting(claim) && claim.Labels[compose.ClaimLabel] != compose.NamedClaim
+	return isLasting(claim) && claim.Labels[alias.KindLabel] != alias.Named
 }

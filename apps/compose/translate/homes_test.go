@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/compose/facts"
 )
 
 func TestAWrittenPathHasOneHome(t *testing.T) {
@@ -22,7 +23,7 @@ func TestAWrittenPathHasOneHome(t *testing.T) {
 	on := func(name, constraint string) string {
 		return name + ": {image: x, volumes: ['/d:/d'], deploy: {placement: {constraints: [node." + constraint + "]}}}"
 	}
-	kinds := map[rune]compose.HostFile{
+	kinds := map[rune]facts.File{
 		'F': {Type: fs.ModeDir}, 'e': {Type: fs.ModeDir, Empty: true}, 'N': {Type: fs.ModeDir, Network: true},
 	}
 	for name, c := range map[string]struct {

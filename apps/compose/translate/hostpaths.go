@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/compose/facts"
 	"github.com/rundigitalplatform/rookery/api/hostpath"
 	"github.com/rundigitalplatform/rookery/apps/compose/binds"
 )
@@ -144,7 +145,7 @@ func (m *mounting) pin(u user, source string) *v1.HostPathType {
 func (m *mounting) isFree(u pathUse, peers []string) bool {
 	local := func(peer string) bool { return compose.LocalData(u.path, m.site.Paths[u.path][peer]) }
 	if u.mount.shared || u.pod.kind == kindDaemonSet || ofThisMachine(u.mount.ServiceVolumeConfig) ||
-		!compose.LocalData(u.path, compose.HostFile{}) || len(peers) > 0 && !slices.ContainsFunc(peers, local) {
+		!compose.LocalData(u.path, facts.File{}) || len(peers) > 0 && !slices.ContainsFunc(peers, local) {
 		return true
 	}
 	perPeer := u.deployment().Placement.MaxReplicas
@@ -177,7 +178,7 @@ func holders(files compose.HostPath, all bool) []string {
 // directoryOnPeers tells whether no peer is known to have anything but a directory at the path.
 func (m *mounting) directoryOnPeers(source string) bool {
 	files := slices.Collect(maps.Values(m.site.Paths[source]))
-	return !slices.ContainsFunc(files, func(file compose.HostFile) bool { return !file.Type.IsDir() })
+	return !slices.ContainsFunc(files, func(file facts.File) bool { return !file.Type.IsDir() })
 }
 
 func (m *mounting) bindOptions(u user, vm *v1.VolumeMount, bind *types.ServiceVolumeBind) {

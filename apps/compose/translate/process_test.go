@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/compose/facts"
 )
 
 // withKeys is a file whose service "a" has these keys, in YAML's flow style.
@@ -15,7 +16,7 @@ func withKeys(keys string) string { return "services:\n  a: {image: x, " + keys 
 
 // siteWithDevices has a GPU on b and c, a stick on c, and /dev/net/tun on all peers.
 func siteWithDevices() compose.Site {
-	site, device := threePeers(), compose.HostFile{Type: fs.ModeDevice | fs.ModeCharDevice}
+	site, device := threePeers(), facts.File{Type: fs.ModeDevice | fs.ModeCharDevice}
 	site.Paths = map[string]compose.HostPath{
 		"/dev/dri":     {"a": {Type: fs.ModeDir, Empty: true}, "b": {Type: fs.ModeDir}, "c": {Type: fs.ModeDir}},
 		"/dev/ttyUSB0": {"a": {}, "c": device},

@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/replica"
@@ -37,7 +38,7 @@ func (m *mounting) claimForEach(u user, inPod, first string) {
 
 // addAnonymousClaim is addClaim for an anonymous volume.
 func (m *mounting) addAnonymousClaim(u user, name string) *v1.PersistentVolumeClaim {
-	claim := m.addClaim(u.mount.key, name, compose.AnonymousClaim, u.mount.owner.Name+":"+u.mount.Target, u.mount.wishes)
+	claim := m.addClaim(u.mount.key, name, alias.Anonymous, u.mount.owner.Name+":"+u.mount.Target, u.mount.wishes)
 	if claim != nil {
 		if claim.Labels[compose.ServiceLabel] = u.mount.owner.pod.name; u.mount.Volume != nil {
 			keepLabels(claim, u.mount.Volume.Labels)

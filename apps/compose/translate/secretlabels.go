@@ -6,6 +6,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/api/compose"
 )
 
@@ -47,6 +48,6 @@ func (t *translation) addLabelsSecret() {
 		}
 	}
 	if len(data) > 0 {
-		t.add(&v1.Secret{ObjectMeta: t.meta(compose.LabelsSecret), Data: data})
+		t.add(&v1.Secret{ObjectMeta: t.meta(carried.LabelsSecret), Data: data})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
 
+	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -90,7 +91,7 @@ func TestLabelsReferToTheirSecrets(t *testing.T) {
 				t.Errorf("viewers read %s", unescapedJSON(object))
 			}
 		}
-		labels, data := objectOf[*appsv1.Deployment](o, "web").Spec.Template.Annotations, objectOf[*v1.Secret](o, compose.LabelsSecret).Data
+		labels, data := objectOf[*appsv1.Deployment](o, "web").Spec.Template.Annotations, objectOf[*v1.Secret](o, carried.LabelsSecret).Data
 		if key, _ := compose.LabelKey(labels["key"]); string(data[key]) != "a"+secret || len(data) != 4 || labels["plain"] != "text" {
 			t.Errorf("the labels are %v, and the Secret has %q", labels, data)
 		}

@@ -15,7 +15,9 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/compose/facts"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -29,7 +31,7 @@ func mountsIn(o outcome, service string) string {
 		switch v := volumes[slices.IndexFunc(volumes, func(v v1.Volume) bool { return v.Name == vm.Name })]; {
 		case v.PersistentVolumeClaim != nil:
 			claim := objectOf[*v1.PersistentVolumeClaim](o, v.PersistentVolumeClaim.ClaimName)
-			text = claim.Labels[compose.ClaimLabel] + ":" + claim.Annotations[compose.SourceAnnotation]
+			text = claim.Labels[alias.KindLabel] + ":" + claim.Annotations[alias.SourceAnnotation]
 		case v.HostPath != nil:
 			text = "host:" + v.HostPath.Path
 		case v.NFS != nil:
@@ -225,7 +227,7 @@ volumes: {one: , two: }`)
 }
 
 func TestAbsolutePaths(t *testing.T) {
-	dir, empty, share := compose.HostFile{Type: fs.ModeDir}, compose.HostFile{Type: fs.ModeDir, Empty: true}, compose.HostFile{Type: fs.ModeDir, Network: true}
+	dir, empty, share := facts.File{Type: fs.ModeDir}, facts.File{Type: fs.ModeDir, Empty: true}, facts.File{Type: fs.ModeDir, Network: true}
 	site := threePeers()
 	site.Paths = map[string]compose.HostPath{
 		"/media": {"a": empty, "b": dir}, "/both": {"b": dir, "c": dir}, "/nas": {"a": share, "b": share, "c": share},

@@ -7,7 +7,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/claimref"
-	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -109,6 +108,6 @@ func (u user) claimName() string {
 
 // isAnonymous tells whether a claim is the mount's anonymous volume, of any replica.
 func (u user) isAnonymous(claim *v1.PersistentVolumeClaim) bool {
-	return claim.Labels[compose.ClaimLabel] == compose.AnonymousClaim &&
-		claim.Annotations[compose.SourceAnnotation] == u.mount.owner.Name+":"+u.mount.Target
+	return claim.Labels[alias.KindLabel] == alias.Anonymous &&
+		claim.Annotations[alias.SourceAnnotation] == u.mount.owner.Name+":"+u.mount.Target
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -33,7 +34,7 @@ type tree struct {
 func (m *mounting) findTrees(all []user) {
 	for _, name := range slices.Sorted(maps.Keys(m.site.Claims)) {
 		claim := m.site.Claims[name]
-		kind, relative := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
+		kind, relative := claim.Labels[alias.KindLabel], claim.Annotations[alias.SourceAnnotation]
 		if name == treeClaim(kind, relative) && m.hasCopy(name) { // not one that was restored beside it
 			m.trees = append(m.trees, &tree{kind: kind, relative: relative, source: m.place(relative), claim: name, exists: true})
 		}
@@ -84,7 +85,7 @@ func (m *mounting) treeOf(u user) (found *tree) {
 	for _, tr := range m.trees {
 		top := m.place(tr.relative)
 		switch {
-		case tr.kind == compose.FileClaim:
+		case tr.kind == alias.File:
 			if top == place && !directory {
 				return tr
 			}
@@ -111,12 +112,12 @@ func (m *mounting) contains(dir, name string) bool {
 
 // newTree returns a tree for a mount's source; nil: it is a file that needs no claim, or cannot be in one.
 func (m *mounting) newTree(u user) *tree {
-	kind := compose.DirectoryClaim
+	kind := alias.Directory
 	if info, err := m.stat(u.mount.Source); err == nil && !info.IsDir() {
 		if written := m.site.KeepWrites && !u.mount.ReadOnly; !info.Mode().IsRegular() || !written && !m.isData(u, info) {
 			return nil
 		}
-		kind = compose.FileClaim
+		kind = alias.File
 	}
 	claim := treeClaim(kind, u.relative()) // it exists if it was made by hand, as of a snapshot
 	return &tree{kind: kind, relative: u.relative(), source: u.mount.Source, claim: claim, exists: m.hasCopy(claim)}
@@ -145,7 +146,7 @@ func (m *mounting) settleTree(tr *tree) {
 		m.refuse(first.key, "%s does not exist, and create_host_path is false: create it", tr.source)
 	}
 	wishes, readOnly := m.wishesOf(tr), tr.readOnly()
-	if readOnly && !tr.exists && tr.kind == compose.DirectoryClaim && wishes == (claimExtension{}) && m.innerTrees(tr) == nil {
+	if readOnly && !tr.exists && tr.kind == alias.Directory && wishes == (claimExtension{}) && m.innerTrees(tr) == nil {
 		if tr.archive = m.pack(tr.source); tr.archive != nil {
 			if missing {
 				m.note(first.key, "%s does not exist, so the service sees an empty directory", shown(tr.relative))
@@ -153,8 +154,8 @@ func (m *mounting) settleTree(tr *tree) {
 			return
 		}
 		if version := m.version(tr.source); version != "" {
-			tr.claim = suffixed(cmp.Or(plainLabel(tr.relative), compose.CopyClaim), hashOf(tr.relative, version))
-			m.claimTree(tr, first.key, compose.CopyClaim, wishes)
+			tr.claim = suffixed(cmp.Or(plainLabel(tr.relative), alias.Copy), hashOf(tr.relative, version))
+			m.claimTree(tr, first.key, alias.Copy, wishes)
 			return
 		}
 		m.warn(first.key, "%s will not follow later edits: only a directory of up to 256 MiB and 20,000 entries does. "+
@@ -164,7 +165,7 @@ func (m *mounting) settleTree(tr *tree) {
 	if !tr.exists {
 		m.noteNewTree(first.key, tr, missing)
 	}
-	if !readOnly && tr.kind == compose.FileClaim {
+	if !readOnly && tr.kind == alias.File {
 		m.warnOfWAL(first.key, tr)
 	}
 }
@@ -255,7 +256,7 @@ func (m *mounting) mountTree(u user, tr *tree, subPath string) {
 	switch {
 	case tr.archive != nil:
 		m.mountArchive(u, path.Base(tr.source), tr.archive, subPath)
-	case tr.kind == compose.FileClaim:
+	case tr.kind == alias.File:
 		m.attachClaim(u, "claim-"+tr.claim, tr.claim, compose.ClaimedFile)
 	default:
 		m.attachClaim(u, "claim-"+tr.claim, tr.claim, subPath)
@@ -266,7 +267,7 @@ func (m *mounting) mountTree(u user, tr *tree, subPath string) {
 func (m *mounting) mountNested(all []user) {
 	for _, u := range all {
 		outer := m.treeWith(u)
-		if outer == nil || outer.kind != compose.DirectoryClaim {
+		if outer == nil || outer.kind != alias.Directory {
 			continue
 		}
 		for _, tr := range m.innerTrees(&tree{relative: u.relative()}) {

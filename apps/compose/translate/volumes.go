@@ -13,6 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/api/replica"
@@ -67,16 +68,16 @@ func (m *mounting) namedClaim(config types.VolumeConfig) string {
 	short := func(c types.VolumeConfig) string { return dnsLabel(strings.TrimPrefix(c.Name, m.project.Name+"_")) }
 	name := short(config)
 	switch distinct := suffixed(name, hashOf(config.Name)); {
-	case m.hasClaim(name, compose.NamedClaim, config.Name):
+	case m.hasClaim(name, alias.Named, config.Name):
 		return name
-	case m.hasClaim(distinct, compose.NamedClaim, config.Name):
+	case m.hasClaim(distinct, alias.Named, config.Name):
 		return distinct
 	case bool(config.External) && m.site.Claims[config.Name] != nil:
 		return config.Name
 	case bool(config.External):
 		return name
 	}
-	taken := m.site.Claims[name] != nil && m.site.Claims[name].Annotations[compose.SourceAnnotation] != ""
+	taken := m.site.Claims[name] != nil && m.site.Claims[name].Annotations[alias.SourceAnnotation] != ""
 	for _, other := range m.project.Volumes {
 		taken = taken || other.Name != config.Name && short(other) == name
 	}
@@ -87,7 +88,7 @@ func (m *mounting) namedClaim(config types.VolumeConfig) string {
 }
 
 func (m *mounting) addNamedClaim(key, name string, config types.VolumeConfig, wishes claimExtension) {
-	if claim := m.addClaim(key, name, compose.NamedClaim, config.Name, wishes); claim != nil {
+	if claim := m.addClaim(key, name, alias.Named, config.Name, wishes); claim != nil {
 		keepLabels(claim, config.Labels)
 	}
 }
@@ -173,8 +174,8 @@ func (m *mounting) imageVolumes(s *service) (paths []string) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.site.Claims)) {
 		claim := m.site.Claims[name]
-		target, own := strings.CutPrefix(claim.Annotations[compose.SourceAnnotation], s.Name+":")
-		if own && claim.Labels[compose.ClaimLabel] == compose.AnonymousClaim {
+		target, own := strings.CutPrefix(claim.Annotations[alias.SourceAnnotation], s.Name+":")
+		if own && claim.Labels[alias.KindLabel] == alias.Anonymous {
 			paths = append(paths, target)
 		}
 	}

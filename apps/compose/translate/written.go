@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 )
 
@@ -44,7 +45,7 @@ func (m *mounting) isData(u user, info fs.FileInfo) bool {
 // stays so, also if an edit has emptied it.
 func (m *mounting) follows(tr *tree) bool {
 	info, err := m.stat(tr.source)
-	if err != nil || !info.Mode().IsRegular() || tr.kind != compose.FileClaim || len(tr.users) == 0 {
+	if err != nil || !info.Mode().IsRegular() || tr.kind != alias.File || len(tr.users) == 0 {
 		return false
 	}
 	if claim := m.site.Claims[tr.claim]; claim != nil && info.Size() <= maxContent &&

@@ -194,7 +194,7 @@ func (p *pass) apply(ctx context.Context, contents *render.Contents) error {
 	for _, model := range contents.Projects {
 		steps = append(steps, func() error { return p.applyProject(ctx, model) })
 	}
-	steps = append(steps, func() error { return p.writeStages(ctx, r.objects, workloads, customResources) })
+	steps = append(steps, func() error { return p.writeStages(ctx, r.objects, workloadStage, customResources) })
 	err = p.inTurn(steps)
 	releases.Wait()
 	return errors.Join(err, errors.Join(failures...), p.unblockAll(ctx, r.all()))

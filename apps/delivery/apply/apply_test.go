@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/apps/delivery/render"
 	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 )
@@ -163,7 +164,7 @@ func TestOwners(t *testing.T) {
 	s.must(resource.Delete(t.Context(), "owners", metav1.DeleteOptions{}))
 	other.update(v1)
 	s.pruneAllBut(nil)
-	s.equal(s.live(kindConfigMap, "c", "metadata", "labels", delivery.SourceLabel), "kube-system.owners-too")
+	s.equal(s.live(kindConfigMap, "c", "metadata", "labels", workloads.SourceLabel), "kube-system.owners-too")
 }
 
 func TestAnAccountHasOnlyItsRights(t *testing.T) {

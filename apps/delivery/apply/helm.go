@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 )
 
 const (
@@ -37,7 +38,7 @@ func (p *pass) helm(client *helmClient) *action.Configuration {
 
 func (p *pass) labelsFor(rel *release) map[string]string {
 	return map[string]string{
-		delivery.SourceLabel: p.source.Owner(), delivery.DigestLabel: digestLabel(rel.digest, rel.history.last().version+1),
+		workloads.SourceLabel: p.source.Owner(), delivery.DigestLabel: digestLabel(rel.digest, rel.history.last().version+1),
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 )
 
 // record is one revision of a Helm release, by the labels of its Secret.
@@ -43,7 +44,7 @@ func (p *pass) history(ctx context.Context, item delivery.Item) (h history, _ er
 	}
 	for _, secret := range secrets {
 		r := record{
-			secret: secret.Name, status: common.Status(secret.Labels["status"]), owner: secret.Labels[delivery.SourceLabel],
+			secret: secret.Name, status: common.Status(secret.Labels["status"]), owner: secret.Labels[workloads.SourceLabel],
 		}
 		if r.version, err = strconv.Atoi(secret.Labels["version"]); err != nil {
 			return nil, fmt.Errorf("the label version of the Secret %s is not a number: delete that Secret", secret.Name)

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 )
 
 func nodePortsOf(service *object) (numbers []string) {
@@ -34,7 +35,7 @@ func (p *pass) predecessors(ctx context.Context, want *object, refusal error) (a
 	if err != nil {
 		return nil, err
 	}
-	own, err := resource.List(ctx, metav1.ListOptions{LabelSelector: delivery.SourceLabel + "=" + p.source.Owner()})
+	own, err := resource.List(ctx, metav1.ListOptions{LabelSelector: workloads.SourceLabel + "=" + p.source.Owner()})
 	if err != nil {
 		return nil, fmt.Errorf("look for the Service that has its node port: %w", err)
 	}

@@ -21,7 +21,7 @@ const (
 	roles // before their bindings, which the API checks against them
 	configuration
 	releasesAndProjects
-	workloads
+	workloadStage
 	webhooks // after the workloads that serve them, whose creation they could refuse
 	customResources
 )
@@ -46,7 +46,7 @@ func stageOf(item delivery.Item) stage {
 	case group == admissionGroup || group == "apiregistration.k8s.io":
 		return webhooks
 	case !strings.Contains(group, ".") || strings.HasSuffix(group, ".k8s.io"):
-		return workloads
+		return workloadStage
 	}
 	return customResources
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/util/csaupgrade"
 
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 )
 
 // The field managers. That of releases is Helm's own, so that Helm can go on without conflicts when the Source is gone.
@@ -28,7 +29,7 @@ func releaseOf(o *object) string {
 	return text(o, "metadata", "annotations", delivery.ReleaseAnnotation)
 }
 
-func ownerOf(o *object) string { return text(o, "metadata", "labels", delivery.SourceLabel) }
+func ownerOf(o *object) string { return text(o, "metadata", "labels", workloads.SourceLabel) }
 
 func managerOf(o *object) string {
 	if releaseOf(o) != "" {

@@ -13,9 +13,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/compose/facts"
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 	"github.com/rundigitalplatform/rookery/apps/compose/translate"
 	"github.com/rundigitalplatform/rookery/apps/delivery/logins"
@@ -57,7 +59,7 @@ func (p *pass) openProject(ctx context.Context, item delivery.Item, dryRun bool)
 	}
 	unattended := &deploy.Unattended{
 		Origin: fmt.Sprintf("Source %s/%s", p.source.Namespace, p.source.Name),
-		Labels: map[string]string{delivery.SourceLabel: p.source.Owner()},
+		Labels: map[string]string{workloads.SourceLabel: p.source.Owner()},
 		Login:  func(repository string) ([]byte, error) { return logins.For(p.cfg.Logins, repository) },
 
 		LoginAdvice: "add a login to the key " + delivery.SecretRegistries + " of the Source's Secret",
@@ -203,7 +205,7 @@ func (x *pruning) pruneProjectClaim(ctx context.Context, claim *metav1.PartialOb
 		return nil, err
 	}
 	// The copy of a read-only directory has nothing that the files have not.
-	own := &pruning{pass: x.pass, withData: x.withData || claim.Labels[compose.ClaimLabel] == compose.CopyClaim}
+	own := &pruning{pass: x.pass, withData: x.withData || claim.Labels[alias.KindLabel] == alias.Copy}
 	return own.pruneObject(ctx, item, func(*object) (bool, error) { return false, nil })
 }
 
@@ -211,7 +213,7 @@ func (x *pruning) pruneProjectClaim(ctx context.Context, claim *metav1.PartialOb
 func (p *pass) setOwner(ctx context.Context, item delivery.Item, o metav1.Object, owner *string) error {
 	resource, err := p.resource(item)
 	if err == nil {
-		err = patchMetadata(ctx, resource, o, map[string]any{"labels": map[string]any{delivery.SourceLabel: owner}})
+		err = patchMetadata(ctx, resource, o, map[string]any{"labels": map[string]any{workloads.SourceLabel: owner}})
 	}
 	if absent(err) {
 		return nil

@@ -12,7 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
-	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 	"github.com/rundigitalplatform/rookery/apps/compose/load"
 	"github.com/rundigitalplatform/rookery/apps/delivery/render"
@@ -100,7 +100,7 @@ func TestASourceIsToldAllThatItNeedsAtOnce(t *testing.T) {
 
 func TestANamespaceIsWarnedOfOnlyIfItDiffers(t *testing.T) {
 	manifest, live := &object{}, &object{}
-	manifest.SetLabels(map[string]string{delivery.SourceLabel: "a.b", "same": "1", "other": "1"})
+	manifest.SetLabels(map[string]string{workloads.SourceLabel: "a.b", "same": "1", "other": "1"})
 	manifest.SetAnnotations(map[string]string{"new": ""})
 	live.SetLabels(map[string]string{"same": "1", "other": "2", "more": "1"})
 	if got := fmt.Sprint(metadataToSet(manifest, live)); got != "[new other]" {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/delivery"
 )
@@ -56,7 +57,7 @@ func (v *Preview) Removals(ctx context.Context) (all []Change, _ error) {
 // mayPrune tells whether the rules of pruning decide about an object of an item. Of a project, they do only for data.
 func (x *pruning) mayPrune(item delivery.Item, live *object) bool {
 	if is(item, kindProject) {
-		return kindOf(live) == kindClaim && live.GetLabels()[compose.ClaimLabel] != compose.CopyClaim
+		return kindOf(live) == kindClaim && live.GetLabels()[alias.KindLabel] != alias.Copy
 	}
 	return ownerOf(live) == x.source.Owner()
 }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/apps/compose/translate"
 	"github.com/rundigitalplatform/rookery/apps/delivery/render"
 )
@@ -127,7 +128,7 @@ func (p *pass) leaveTarget(ctx context.Context, r *revision) error {
 func metadataToSet(o, live *object) (keys []string) {
 	for part, values := range map[string]map[string]string{"labels": o.GetLabels(), "annotations": o.GetAnnotations()} {
 		for key, value := range values {
-			if key != delivery.SourceLabel && key != delivery.ReleaseAnnotation && field(live, "metadata", part, key) != value {
+			if key != workloads.SourceLabel && key != delivery.ReleaseAnnotation && field(live, "metadata", part, key) != value {
 				keys = append(keys, key)
 			}
 		}
@@ -139,7 +140,7 @@ func metadataToSet(o, live *object) (keys []string) {
 // prepare makes an object ready to be applied, as part of a release or, with the zero Item, as a plain manifest.
 func (p *pass) prepare(o *object, kinds map[schema.GroupKind]*object, release delivery.Item) error {
 	err := errors.Join(p.place(o, kinds, cmp.Or(release.Namespace, p.source.Target())), normalize(o, release.Name != ""))
-	set(o, p.source.Owner(), "metadata", "labels", delivery.SourceLabel)
+	set(o, p.source.Owner(), "metadata", "labels", workloads.SourceLabel)
 	set(o, releaseName(release), "metadata", "annotations", delivery.ReleaseAnnotation)
 	return err
 }

@@ -14,7 +14,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rundigitalplatform/rookery/api/alias"
-	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/delivery"
 )
 
@@ -58,7 +57,7 @@ func (h *rehearsal) checkSwaps(ctx context.Context, preview *Preview) error {
 
 func (h *rehearsal) checkSwap(ctx context.Context, old, next mount) error {
 	full, err := h.boundClaim(ctx, old.claim)
-	if full == nil || full.GetLabels()[compose.ClaimLabel] == compose.CopyClaim ||
+	if full == nil || full.GetLabels()[alias.KindLabel] == alias.Copy ||
 		full.GetAnnotations()[delivery.ReplaceableAnnotation] == "true" ||
 		full.GetAnnotations()[delivery.PruneAnnotation] == "true" {
 		return err
@@ -73,7 +72,7 @@ func (h *rehearsal) checkSwap(ctx context.Context, old, next mount) error {
 		}
 	}
 	if claim.Spec.DataSource != nil || claim.Spec.DataSourceRef != nil || claim.Spec.VolumeName != "" ||
-		claim.Labels[compose.ClaimLabel] == compose.CopyClaim {
+		claim.Labels[alias.KindLabel] == alias.Copy {
 		return nil
 	}
 	return fmt.Errorf("it would start on the new, empty claim %s, and its data is in the claim %s: "+

@@ -19,6 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/compose/facts"
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 	"github.com/rundigitalplatform/rookery/apps/delivery/client"
 	"github.com/rundigitalplatform/rookery/apps/delivery/errand"
@@ -44,7 +45,7 @@ func (p *project) do(ctx context.Context, verb string, request errand.Project) (
 	if err != nil {
 		return outcome, err
 	}
-	if verb == errand.Update || request.Base != "" && record.Labels[delivery.SourceLabel] == "" {
+	if verb == errand.Update || request.Base != "" && record.Labels[workloads.SourceLabel] == "" {
 		p.directory = record.Data["directory"] // the files are still those of that directory
 	}
 	if name := record.Data["project"]; verb == errand.Preview || verb == errand.Up {
@@ -83,7 +84,7 @@ func (p *project) record(ctx context.Context) (*corev1.ConfigMap, error) {
 
 // checkSource fails for a project that a Source keeps in line with its files, which would take the change back.
 func (p *project) checkSource(ctx context.Context, record *corev1.ConfigMap) error {
-	owner := record.Labels[delivery.SourceLabel]
+	owner := record.Labels[workloads.SourceLabel]
 	if owner == "" {
 		return nil
 	}

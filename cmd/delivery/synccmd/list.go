@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apps/delivery/fetch"
 	"github.com/rundigitalplatform/rookery/apps/delivery/plan"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func listCommand(s *session) *cobra.Command {
@@ -56,13 +57,13 @@ func table(c *cobra.Command, all []*delivery.Source) error {
 		if current := source.Status.Current; current != nil {
 			revision, applied = current.Name, ago(current.Applied.Time)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", plan.Ref(source), state, cli.Printable(revision), applied,
-			cli.Printable(origin(source.Spec)))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", plan.Ref(source), state, printable.Line(revision), applied,
+			printable.Line(origin(source.Spec)))
 		if state != plan.UpToDate {
-			notes = append(notes, cli.Printable(plan.Ref(source)+": "+message))
+			notes = append(notes, printable.Line(plan.Ref(source)+": "+message))
 		}
 		if rejected := source.Status.Rejected; rejected != nil && rejected.Data != "" {
-			notes = append(notes, cli.Printable(plan.Ref(source)+": "+rejected.Data))
+			notes = append(notes, printable.Line(plan.Ref(source)+": "+rejected.Data))
 		}
 	}
 	if len(notes) > 0 {
@@ -120,7 +121,7 @@ func (d details) row(label string, values ...string) {
 	label += ":"
 	for _, value := range values {
 		if value != "" {
-			fmt.Fprintf(d, "%s\t%s\n", label, cli.Printable(value))
+			fmt.Fprintf(d, "%s\t%s\n", label, printable.Line(value))
 			label = ""
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apps/delivery/plan"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/failover"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // Command is the verb. peer is the name of the peer on this machine, and noCluster says why no kubeconfig was found.
@@ -163,5 +164,5 @@ func (s *session) waitFlag(c *cobra.Command) (follow func(*delivery.Source) erro
 
 // say prints a line.
 func say(c *cobra.Command, format string, args ...any) {
-	fmt.Fprintln(c.OutOrStdout(), cli.Printable(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(c.OutOrStdout(), printable.Line(fmt.Sprintf(format, args...)))
 }

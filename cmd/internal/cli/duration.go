@@ -13,11 +13,7 @@ import (
 
 const day = 24 * time.Hour
 
-// ParseDuration reads what [time.ParseDuration] reads, after optional weeks and days: 2w, 1d, 1d12h, 1.5d, 90m, 0.
-// A day is 24 hours. A negative duration is an error.
-func ParseDuration(text string) (time.Duration, error) { return duration.Parse(text) }
-
-// FormatDuration writes d as [ParseDuration] reads it, without units that are zero at its end: 30d, 1d12h, 5m, 0s.
+// FormatDuration writes d as [duration.Parse] reads it, without units that are zero at its end: 30d, 1d12h, 5m, 0s.
 func FormatDuration(d time.Duration) string {
 	if d >= day {
 		if d%day == 0 {
@@ -35,7 +31,7 @@ func FormatDuration(d time.Duration) string {
 	return text
 }
 
-// Duration sets *p to initial and returns a flag value that stores what [ParseDuration] reads there. It refuses 0.
+// Duration sets *p to initial and returns a flag value that stores what [duration.Parse] reads there. It refuses 0.
 //
 //	flags.Var(cli.Duration(&timeout, time.Hour), "timeout", "how long it may take")
 //
@@ -57,7 +53,7 @@ type durationFlag struct {
 }
 
 func (d *durationFlag) Set(text string) error {
-	value, err := ParseDuration(text)
+	value, err := duration.Parse(text)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 )
 
 // All yields c and every command below it, parents first.
@@ -86,7 +88,7 @@ func Verbs(c *cobra.Command) (names []string) {
 func UnknownVerb(c *cobra.Command, word string, others ...string) error {
 	known := append(Verbs(c), others...)
 	hint := advice(word, known)
-	if !c.HasParent() && Nearest(word, known) == "" {
+	if !c.HasParent() && suggest.Nearest(word, known) == "" {
 		hint = "`" + c.Name() + " --help` lists them"
 	}
 	for _, sub := range c.Commands() {
@@ -101,7 +103,7 @@ func UnknownVerb(c *cobra.Command, word string, others ...string) error {
 }
 
 func advice(word string, known []string) string {
-	if near := Nearest(word, known); near != "" {
+	if near := suggest.Nearest(word, known); near != "" {
 		return fmt.Sprintf("did you mean %q?", near)
 	}
 	return "choose from " + strings.Join(known, ", ")
@@ -133,7 +135,7 @@ func flagError(c *cobra.Command, err error) error {
 			own = append(own, f.Name)
 		}
 	})
-	if near := Nearest(typed, append(own, cluster...)); near != "" {
+	if near := suggest.Nearest(typed, append(own, cluster...)); near != "" {
 		return fmt.Errorf("`%s` has no flag %s%s; did you mean --%s?", c.CommandPath(), dashes, typed, near)
 	}
 	return fmt.Errorf("`%s` has no flag %s%s; `%[1]s --help` lists its flags", c.CommandPath(), dashes, typed)

@@ -93,11 +93,11 @@ func hostEndpoints(plan *compose.Plan, host string) []string {
 
 // copyState is how far a project's volumes are copied.
 type copyState struct {
-	pending bool             // one is not known to have a copy yet
-	stuck   *adminapi.Volume // the largest that gets none by waiting; nil: there is none
+	pending bool              // one is not known to have a copy yet
+	stuck   *inventory.Volume // the largest that gets none by waiting; nil: there is none
 }
 
-func copiesOf(plan *compose.Plan, all []adminapi.Volume) (state copyState) {
+func copiesOf(plan *compose.Plan, all []inventory.Volume) (state copyState) {
 	isGood := func(c inventory.Copy) bool { return c.At != nil && !c.Outdated && !c.Away }
 	for _, v := range all {
 		used := uses(plan, v.Claim)

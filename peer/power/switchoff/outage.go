@@ -13,10 +13,10 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/control/drain"
 	"github.com/rundigitalplatform/rookery/node/placement/inventory"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 )
 
 // outage says what would stop with some peers, or with this one if none is named. The site cannot count on those that
@@ -27,7 +27,7 @@ func (s Site) outage(ctx context.Context, names, stopping []string, cordoned boo
 		names = []string{peers[self].Name}
 	}
 	if err := allKnown(peers, names); err != nil {
-		return o, caller.Errorf(http.StatusNotFound, "%w", err)
+		return o, reply.Errorf(http.StatusNotFound, "%w", err)
 	}
 	state, err := s.read(ctx)
 	if err != nil {

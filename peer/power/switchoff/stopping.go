@@ -10,8 +10,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 )
 
 const (
@@ -25,12 +25,12 @@ const (
 // before it asks the others, so at least one of two is warned.
 func (s Site) registerDown(mux *http.ServeMux) {
 	var intents atomic.Int32
-	mux.Handle("POST /rookery/v1/outage", caller.Answer(func(r *http.Request) (any, error) {
+	mux.Handle("POST /rookery/v1/outage", reply.Answer(func(r *http.Request) (any, error) {
 		intents.Add(1)
 		defer func() { time.AfterFunc(intentTime, func() { intents.Add(-1) }) }()
 		return s.outage(r.Context(), nil, s.othersStopping(r.Context()), false)
 	}))
-	mux.Handle("GET /rookery/v1/stopping", caller.Answer(func(*http.Request) (any, error) {
+	mux.Handle("GET /rookery/v1/stopping", reply.Answer(func(*http.Request) (any, error) {
 		return intents.Load() > 0 || s.Stopping(), nil
 	}))
 }

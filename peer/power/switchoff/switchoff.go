@@ -17,10 +17,10 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/voters"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 )
 
 // votesTime is enough to replace a voter that has just died, and for several elections.
@@ -40,12 +40,12 @@ type Site struct {
 // Register adds the routes to mux.
 func (s Site) Register(mux *http.ServeMux) {
 	s.registerDown(mux)
-	mux.Handle("GET /rookery/v1/outage", caller.Answer(func(r *http.Request) (any, error) {
+	mux.Handle("GET /rookery/v1/outage", reply.Answer(func(r *http.Request) (any, error) {
 		return s.outage(r.Context(), r.URL.Query()["peer"], nil, r.URL.Query().Has("cordoned"))
 	}))
-	mux.Handle("POST /rookery/v1/off", caller.Answer(func(r *http.Request) (any, error) {
+	mux.Handle("POST /rookery/v1/off", reply.Answer(func(r *http.Request) (any, error) {
 		var request adminwire.SwitchOff
-		if err := caller.Read(r, &request); err != nil {
+		if err := reply.Read(r, &request); err != nil {
 			return nil, err
 		}
 		return s.switchOff(r.Context(), request)
@@ -60,11 +60,11 @@ func (s Site) switchOff(ctx context.Context, request adminwire.SwitchOff) (done 
 	}
 	for _, r := range records {
 		if r.Boot == "" && !r.Witness { // as the leader it would give the votes back
-			return done, caller.Errorf(http.StatusConflict, "%s runs an earlier version: upgrade it first", r.Name)
+			return done, reply.Errorf(http.StatusConflict, "%s runs an earlier version: upgrade it first", r.Name)
 		}
 	}
 	if err := canSpare(s.Peers(), request.Peers); err != nil {
-		return done, caller.Errorf(http.StatusConflict, "%w", err)
+		return done, reply.Errorf(http.StatusConflict, "%w", err)
 	}
 	if request.DryRun {
 		return done, nil
@@ -75,7 +75,7 @@ func (s Site) switchOff(ctx context.Context, request adminwire.SwitchOff) (done 
 			return done, err
 		}
 		if !node.Spec.Unschedulable {
-			return done, caller.Errorf(http.StatusConflict, "%s is not cordoned: drain it first", name)
+			return done, reply.Errorf(http.StatusConflict, "%s is not cordoned: drain it first", name)
 		}
 	}
 	done.Voters, err = s.takeVotes(ctx, request.Peers)

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/api/reply"
 )
 
 // Config is what a guard asks. The functions are called concurrently.
@@ -69,10 +69,10 @@ func (cfg Config) confirming(rt route, u user.Info, is callers, next http.Handle
 			err = cfg.Confirm(r.Context(), u)
 		}
 		if err == nil && rt.audited && is&admins != 0 && !cfg.isAdmin(r.Context(), u) {
-			err = caller.Errorf(http.StatusForbidden, "%s no longer has the role cluster-admin", u.GetName())
+			err = reply.Errorf(http.StatusForbidden, "%s no longer has the role cluster-admin", u.GetName())
 		}
 		if err != nil {
-			caller.Reply(w, nil, err)
+			reply.JSON(w, nil, err)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -21,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/admin/status/monitor"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/node/images/exchange"
 	"github.com/rundigitalplatform/rookery/peer/routes/bundles"
 	"github.com/rundigitalplatform/rookery/volume/copies"
@@ -100,7 +101,7 @@ func requestFor(pattern string) *http.Request {
 
 func TestEveryRouteIsListed(t *testing.T) {
 	muxes := map[string]http.Handler{
-		adminapi.Prefix: new(adminapi.Server).Handler(), adminapi.Prefix + "problems/": new(monitor.Monitor).Handler(),
+		adminwire.Prefix: new(adminapi.Server).Handler(), adminwire.Prefix + "problems/": new(monitor.Monitor).Handler(),
 		copies.Prefix: new(copies.Copier).Handler(), exchange.Prefix: new(exchange.Exchange).Handler(nil),
 		selfupdate.Prefix: new(bundles.Server).Handler(),
 	}

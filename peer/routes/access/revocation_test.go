@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/authentication/user"
 
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/peer/apitest"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
@@ -29,7 +30,7 @@ func sentBy(u user.Info) Config {
 
 func TestAnUnconfirmedUserOnlyLooks(t *testing.T) {
 	cfg := sentBy(&user.DefaultInfo{Groups: []string{user.SystemPrivilegedGroup}})
-	cfg.Confirm = func(context.Context, user.Info) error { return caller.Errorf(503, "cut off") }
+	cfg.Confirm = func(context.Context, user.Info) error { return reply.Errorf(503, "cut off") }
 	guard := Guard(cfg, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	for pattern, want := range map[string]int{
 		"GET " + v1 + "status": 200, "GET " + inNamespace + "crashes": 200, "GET " + v1 + "backup": 503,

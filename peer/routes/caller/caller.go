@@ -50,7 +50,7 @@ func (c *Caller) Allowed(r *http.Request, right authorizationv1.ResourceAttribut
 		return fmt.Errorf("check rights: %w", err)
 	}
 	if !review.Status.Allowed {
-		return Errorf(http.StatusForbidden, "%s may not %s: ask an administrator for a role that allows it",
+		return reply.Errorf(http.StatusForbidden, "%s may not %s: ask an administrator for a role that allows it",
 			User(r).GetName(), describe(right))
 	}
 	return nil
@@ -73,18 +73,3 @@ func describe(right authorizationv1.ResourceAttributes) string {
 	}
 	return text
 }
-
-// Errorf is [fmt.Errorf] for an error that [Reply] answers with an HTTP status.
-func Errorf(code int, format string, args ...any) error { return reply.Errorf(code, format, args...) }
-
-// BadRequest is the sender's mistake.
-func BadRequest(format string, args ...any) error { return reply.BadRequest(format, args...) }
-
-// Read decodes the JSON body of r, of 3 MiB at most, and refuses unknown fields. No body leaves v as it is.
-func Read(r *http.Request, v any) error { return reply.Read(r, v) }
-
-// Reply answers with v as JSON, or with {"error": …} and the error's status if err is not nil.
-func Reply(w http.ResponseWriter, v any, err error) { reply.JSON(w, v, err) }
-
-// Answer returns a handler that replies with what h returns.
-func Answer(h func(*http.Request) (any, error)) http.HandlerFunc { return reply.Answer(h) }

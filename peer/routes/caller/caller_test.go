@@ -10,6 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/authentication/user"
+
+	"github.com/rundigitalplatform/rookery/api/reply"
 )
 
 func TestRead(t *testing.T) {
@@ -19,7 +21,7 @@ func TestRead(t *testing.T) {
 	} {
 		var into struct{ Name string }
 		w := httptest.NewRecorder()
-		if Reply(w, into, Read(httptest.NewRequest("POST", "/", strings.NewReader(body)), &into)); w.Code != want {
+		if reply.JSON(w, into, reply.Read(httptest.NewRequest("POST", "/", strings.NewReader(body)), &into)); w.Code != want {
 			t.Errorf("%.20s: %d %s, want %d", body, w.Code, w.Body, want)
 		}
 	}
@@ -28,10 +30,10 @@ func TestRead(t *testing.T) {
 func TestReplyHasTheStatusOfTheError(t *testing.T) {
 	missing := apierrors.NewNotFound(schema.GroupResource{Resource: "pods"}, "web")
 	for err, want := range map[error]int{
-		fmt.Errorf("read: %w", missing): 404, Errorf(409, "%w", missing): 409, BadRequest("no"): 400, errors.New("broken"): 500,
+		fmt.Errorf("read: %w", missing): 404, reply.Errorf(409, "%w", missing): 409, reply.BadRequest("no"): 400, errors.New("broken"): 500,
 	} {
 		w := httptest.NewRecorder()
-		if Reply(w, "unseen", err); w.Code != want || w.Body.String() != fmt.Sprintf("{\"error\":%q}\n", err) {
+		if reply.JSON(w, "unseen", err); w.Code != want || w.Body.String() != fmt.Sprintf("{\"error\":%q}\n", err) {
 			t.Errorf("%v: %d %s, want %d", err, w.Code, w.Body, want)
 		}
 	}

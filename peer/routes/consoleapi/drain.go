@@ -10,9 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/drain"
 	"github.com/rundigitalplatform/rookery/node/placement/inventory"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 )
 
 func (m *Maintenance) showDrain(r *http.Request, client kubernetes.Interface) (any, error) {
@@ -44,7 +44,7 @@ func (m *Maintenance) beginDrain(r *http.Request, client kubernetes.Interface) (
 		// Lose are the pods of which the user knows what their eviction destroys.
 		Lose []types.UID `json:"lose"`
 	}
-	if err := caller.Read(r, &body); err != nil {
+	if err := reply.Read(r, &body); err != nil {
 		return nil, err
 	}
 	ctx, name := r.Context(), r.PathValue("name")
@@ -53,7 +53,7 @@ func (m *Maintenance) beginDrain(r *http.Request, client kubernetes.Interface) (
 		return nil, err
 	}
 	if plan.OldLeader != "" { // the request would lie in wait, and evict when nobody expects it any more
-		return nil, caller.Errorf(http.StatusConflict, "%[1]s is not drained, because the leader %[2]s is too old for drains "+
+		return nil, reply.Errorf(http.StatusConflict, "%[1]s is not drained, because the leader %[2]s is too old for drains "+
 			"from the console: upgrade %[2]s, or run `rookery drain %[1]s --ignore-daemonsets`", name, plan.OldLeader)
 	}
 	request, allowed := drain.Request{Since: metav1.Now(), Pods: []types.UID{}}, map[string]bool{}
@@ -62,7 +62,7 @@ func (m *Maintenance) beginDrain(r *http.Request, client kubernetes.Interface) (
 			continue
 		}
 		if pod.Loses != "" && !slices.Contains(body.Lose, pod.UID) {
-			return nil, caller.Errorf(http.StatusConflict, "%s is not drained, because the loss of pod %s/%s (%s) was "+
+			return nil, reply.Errorf(http.StatusConflict, "%s is not drained, because the loss of pod %s/%s (%s) was "+
 				"not confirmed: review the plan again", name, pod.Namespace, pod.Name, pod.Loses)
 		}
 		if !allowed[pod.Namespace] { // the leader evicts, with rights of its own

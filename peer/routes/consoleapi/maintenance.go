@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/peer/routes/removal"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -16,13 +16,13 @@ import (
 // Maintenance answers with the rights of the user who asks.
 type Maintenance struct {
 	as        *caller.Caller
-	volumes   func(context.Context) ([]adminapi.Volume, error)
+	volumes   func(context.Context) ([]inventory.Volume, error)
 	oldLeader func() string
 }
 
 // NewMaintenance returns the routes. volumes lists all volumes with their copies; only administrators get to see them.
 // oldLeader names the leader if it is too old to carry out drains, and else returns "".
-func NewMaintenance(as *caller.Caller, volumes func(context.Context) ([]adminapi.Volume, error), oldLeader func() string) *Maintenance {
+func NewMaintenance(as *caller.Caller, volumes func(context.Context) ([]inventory.Volume, error), oldLeader func() string) *Maintenance {
 	return &Maintenance{as, volumes, oldLeader}
 }
 
@@ -43,22 +43,22 @@ func (m *Maintenance) handle(answer func(*http.Request, kubernetes.Interface) (a
 		config.QPS = -1 // the server has its limits
 		client, err := kubernetes.NewForConfig(config)
 		if err != nil {
-			caller.Reply(w, nil, fmt.Errorf("make client: %w", err))
+			reply.JSON(w, nil, fmt.Errorf("make client: %w", err))
 			return
 		}
 		value, err := answer(r, client)
-		caller.Reply(w, value, err)
+		reply.JSON(w, value, err)
 	}
 }
 
 // fate is what becomes of a volume when its peer is removed.
 type fate struct {
-	Name    string               `json:"name"`
-	Claim   string               `json:"claim,omitempty"`
-	Fate    string               `json:"fate"`
-	Copy    *adminapi.VolumeCopy `json:"copy,omitempty"`
-	AtRisk  bool                 `json:"atRisk"`
-	Warning string               `json:"warning,omitempty"`
+	Name    string          `json:"name"`
+	Claim   string          `json:"claim,omitempty"`
+	Fate    string          `json:"fate"`
+	Copy    *inventory.Copy `json:"copy,omitempty"`
+	AtRisk  bool            `json:"atRisk"`
+	Warning string          `json:"warning,omitempty"`
 }
 
 func (m *Maintenance) showRemoval(w http.ResponseWriter, r *http.Request) {
@@ -71,5 +71,5 @@ func (m *Maintenance) showRemoval(w http.ResponseWriter, r *http.Request) {
 		}
 		fates = append(fates, f)
 	}
-	caller.Reply(w, fates, err)
+	reply.JSON(w, fates, err)
 }

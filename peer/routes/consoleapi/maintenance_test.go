@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/drain"
 	"github.com/rundigitalplatform/rookery/control/rebalance"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
@@ -40,7 +41,7 @@ func ask(route func(*http.Request, kubernetes.Interface) (any, error), client ku
 	r.SetPathValue("name", name)
 	r.SetPathValue("id", name)
 	value, err := route(r, client)
-	caller.Reply(w, value, err)
+	reply.JSON(w, value, err)
 	return fmt.Sprint(w.Code, " ", w.Body)
 }
 

@@ -12,16 +12,18 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/api/reply"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // Cluster is what is known of all namespaces. All fields are required.
 type Cluster struct {
-	Problems   func(context.Context) (problems, remarks []adminapi.Problem)
-	History    func(context.Context) []adminapi.Problem
+	Problems   func(context.Context) (problems, remarks []adminwire.Problem)
+	History    func(context.Context) []adminwire.Problem
 	Usage      func(context.Context, adminapi.UsageQuery) adminapi.Usage
 	Crashes    func(context.Context, adminapi.CrashQuery) adminapi.Crashes
-	Volumes    func(context.Context) ([]adminapi.Volume, error)
+	Volumes    func(context.Context) ([]inventory.Volume, error)
 	Namespaces corelisters.NamespaceLister
 }
 
@@ -36,8 +38,8 @@ type Namespaced struct {
 	cluster Cluster
 
 	current shared[problems]
-	history shared[[]adminapi.Problem]
-	listed  shared[[]adminapi.Volume]
+	history shared[[]adminwire.Problem]
+	listed  shared[[]inventory.Volume]
 }
 
 // NewNamespaced returns the routes.
@@ -60,11 +62,11 @@ func (ro *Namespaced) listing(resource string, answer func(r *http.Request, name
 		namespace := r.PathValue("namespace")
 		err := ro.rights.Allowed(r, authorizationv1.ResourceAttributes{Namespace: namespace, Verb: "list", Resource: resource})
 		if err != nil {
-			caller.Reply(w, nil, err)
+			reply.JSON(w, nil, err)
 			return
 		}
 		v, err := answer(r, namespace)
-		caller.Reply(w, v, err)
+		reply.JSON(w, v, err)
 	})
 }
 
@@ -81,9 +83,9 @@ func (ro *Namespaced) usage(r *http.Request, namespace string) (any, error) {
 	q, err := adminapi.ParseUsageQuery(r.URL.Query())
 	switch {
 	case err != nil:
-		return nil, caller.BadRequest("%w", err)
+		return nil, reply.BadRequest("%w", err)
 	case q.Of == adminapi.UsageOfNodes:
-		return nil, caller.BadRequest("nodes are in no namespace: administrators get their usage at %susage", adminapi.Prefix)
+		return nil, reply.BadRequest("nodes are in no namespace: administrators get their usage at %susage", adminwire.Prefix)
 	case q.Namespace != "" && q.Namespace != namespace:
 		return nil, otherNamespace(namespace)
 	}
@@ -97,7 +99,7 @@ func (ro *Namespaced) crashes(r *http.Request, namespace string) (any, error) {
 	q, err := adminapi.ParseCrashQuery(r.URL.Query())
 	switch {
 	case err != nil:
-		return nil, caller.BadRequest("%w", err)
+		return nil, reply.BadRequest("%w", err)
 	case q.Namespace != "" && q.Namespace != namespace:
 		return nil, otherNamespace(namespace)
 	case q.Logs:
@@ -117,12 +119,12 @@ func (ro *Namespaced) crashes(r *http.Request, namespace string) (any, error) {
 }
 
 func otherNamespace(namespace string) error {
-	return caller.BadRequest("the path names the namespace %s: leave out the parameter namespace", namespace)
+	return reply.BadRequest("the path names the namespace %s: leave out the parameter namespace", namespace)
 }
 
 func (ro *Namespaced) volumes(r *http.Request, namespace string) (any, error) {
 	all, err := ro.listed.get(r.Context(), ro.cluster.Volumes)
-	own := []adminapi.Volume{}
+	own := []inventory.Volume{}
 	for _, v := range all {
 		if of, _, _ := strings.Cut(v.Claim, "/"); of == namespace {
 			own = append(own, v)

@@ -19,7 +19,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/api/reply"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // inShop has all rights in that namespace, but that to read logs.
@@ -27,7 +29,7 @@ type inShop struct{}
 
 func (inShop) Allowed(_ *http.Request, right authorizationv1.ResourceAttributes) error {
 	if right.Namespace != "shop" || right.Subresource == "log" {
-		return caller.Errorf(http.StatusForbidden, "no")
+		return reply.Errorf(http.StatusForbidden, "no")
 	}
 	return nil
 }
@@ -40,20 +42,20 @@ func twoTenants(t *testing.T) Cluster {
 	if err := namespaces.Add(&corev1.Namespace{ObjectMeta: shop}); err != nil {
 		t.Fatal(err)
 	}
-	all := []adminapi.Problem{
+	all := []adminwire.Problem{
 		{
-			ID: "service/shop/own/published", Object: adminapi.ObjectOf("Service", "shop/own"), Since: now,
+			ID: "service/shop/own/published", Object: adminwire.ObjectOf("Service", "shop/own"), Since: now,
 			What: "Service shop/own does not answer at 80, which Service secret/x has published before; 81, of pod secret/y",
 		},
-		{What: "secret", Redacted: "own", Object: adminapi.ObjectOf("Service", "shop/own"), Since: now},
-		{What: "secret", Object: adminapi.ObjectOf("Service", "shop2/x"), Since: now},
-		{What: "secret", Object: adminapi.ObjectOf(adminapi.KindPeer, "shop"), Since: now},
+		{What: "secret", Redacted: "own", Object: adminwire.ObjectOf("Service", "shop/own"), Since: now},
+		{What: "secret", Object: adminwire.ObjectOf("Service", "shop2/x"), Since: now},
+		{What: "secret", Object: adminwire.ObjectOf(adminwire.KindPeer, "shop"), Since: now},
 	}
 	return Cluster{
 		Namespaces: corelisters.NewNamespaceLister(namespaces),
-		Problems:   func(context.Context) (_, _ []adminapi.Problem) { return all, all },
-		History: func(context.Context) []adminapi.Problem {
-			return append(slices.Clone(all), adminapi.Problem{What: "secret", Object: adminapi.ObjectOf("Pod", "shop/x"), Since: before})
+		Problems:   func(context.Context) (_, _ []adminwire.Problem) { return all, all },
+		History: func(context.Context) []adminwire.Problem {
+			return append(slices.Clone(all), adminwire.Problem{What: "secret", Object: adminwire.ObjectOf("Pod", "shop/x"), Since: before})
 		},
 		Usage: func(_ context.Context, q adminapi.UsageQuery) adminapi.Usage {
 			return adminapi.Usage{Nodes: []adminapi.Series{{Name: "secret"}}, Workloads: []adminapi.Series{{Name: "own", Namespace: q.Namespace}}}
@@ -64,8 +66,8 @@ func twoTenants(t *testing.T) Cluster {
 				{Namespace: "secret", Time: now},
 			}, func(c adminapi.Crash) bool { return !q.Matches(c) })}
 		},
-		Volumes: func(context.Context) ([]adminapi.Volume, error) {
-			return []adminapi.Volume{{Claim: "shop/own"}, {Claim: "shop2/secret"}, {Name: "secret"}}, nil
+		Volumes: func(context.Context) ([]inventory.Volume, error) {
+			return []inventory.Volume{{Claim: "shop/own"}, {Claim: "shop2/secret"}, {Name: "secret"}}, nil
 		},
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
 type problems struct {
-	Problems []adminapi.Problem `json:"problems"`
-	Remarks  []adminapi.Problem `json:"remarks"`
+	Problems []adminwire.Problem `json:"problems"`
+	Remarks  []adminwire.Problem `json:"remarks"`
 }
 
 func (ro *Namespaced) problems(r *http.Request, namespace string) (any, error) {
@@ -27,15 +27,15 @@ func (ro *Namespaced) problemHistory(r *http.Request, namespace string) (any, er
 	if err != nil {
 		return nil, err
 	}
-	all, err := ro.history.get(r.Context(), func(ctx context.Context) ([]adminapi.Problem, error) {
+	all, err := ro.history.get(r.Context(), func(ctx context.Context) ([]adminwire.Problem, error) {
 		return ro.cluster.History(ctx), nil
 	})
-	return slices.DeleteFunc(within(namespace, all), func(p adminapi.Problem) bool { return p.Since.Before(created) }), err
+	return slices.DeleteFunc(within(namespace, all), func(p adminwire.Problem) bool { return p.Since.Before(created) }), err
 }
 
 // within are the problems of the objects in a namespace.
-func within(namespace string, all []adminapi.Problem) []adminapi.Problem {
-	own := []adminapi.Problem{}
+func within(namespace string, all []adminwire.Problem) []adminwire.Problem {
+	own := []adminwire.Problem{}
 	for _, p := range all {
 		if p.Object.Namespace != namespace {
 			continue
@@ -48,7 +48,7 @@ func within(namespace string, all []adminapi.Problem) []adminapi.Problem {
 
 // redacted returns what a problem tells the users of its namespace. Only that of a published port names what their own
 // objects and events do not, and an earlier version has not redacted it.
-func redacted(p adminapi.Problem) string {
+func redacted(p adminwire.Problem) string {
 	if name := p.Object.Namespace + "/" + p.Object.Name; p.Redacted == "" && p.ID == "service/"+name+"/published" {
 		return "Service " + name + " does not answer at a published port: an administrator sees why in `rookery status`"
 	}

@@ -8,9 +8,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/rebalance"
 	"github.com/rundigitalplatform/rookery/control/rebalance/request"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 )
 
 // rebalancing is what `rookery rebalance --dry-run -o json` prints, and the last request.
@@ -57,13 +57,13 @@ func beginRebalance(r *http.Request, client kubernetes.Interface) (any, error) {
 	var body struct {
 		Moves []agreed `json:"moves"`
 	}
-	if err := caller.Read(r, &body); err != nil {
+	if err := reply.Read(r, &body); err != nil {
 		return nil, err
 	}
 	if len(body.Moves) == 0 {
-		return nil, caller.BadRequest("the request names no moves: send the uid and the target of each one of the plan")
+		return nil, reply.BadRequest("the request names no moves: send the uid and the target of each one of the plan")
 	}
-	busy := caller.Errorf(http.StatusConflict, "pods are being rebalanced already: wait for that, or cancel it")
+	busy := reply.Errorf(http.StatusConflict, "pods are being rebalanced already: wait for that, or cancel it")
 	now, err := planRebalance(r, client)
 	switch {
 	case err != nil:
@@ -71,7 +71,7 @@ func beginRebalance(r *http.Request, client kubernetes.Interface) (any, error) {
 	case now.Running:
 		return nil, busy
 	case !slices.EqualFunc(now.Moves, body.Moves, func(m rebalance.Move, a agreed) bool { return a == agreed{m.UID, m.To} }):
-		return nil, caller.Errorf(http.StatusConflict, "the plan has changed meanwhile, and no pod moves: look at the new one")
+		return nil, reply.Errorf(http.StatusConflict, "the plan has changed meanwhile, and no pod moves: look at the new one")
 	}
 	if err = request.New(client, nil).Submit(r.Context(), now.Moves); errors.Is(err, request.ErrBusy) {
 		err = busy
@@ -86,7 +86,7 @@ func cancelRebalance(r *http.Request, client kubernetes.Interface) (any, error) 
 		return nil, err
 	}
 	if !state.Requested() || state.Request == nil || state.Request.ID != id {
-		return nil, caller.Errorf(http.StatusConflict, "this plan has ended already, so there is nothing to cancel")
+		return nil, reply.Errorf(http.StatusConflict, "this plan has ended already, so there is nothing to cancel")
 	}
 	_, err = moves.Cancel(r.Context(), id)
 	return struct{}{}, err

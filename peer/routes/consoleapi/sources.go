@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/apps/delivery/manage"
 	"github.com/rundigitalplatform/rookery/apps/delivery/plan"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
@@ -38,7 +39,7 @@ func onSource(as *caller.Caller, do sourceCommand) http.HandlerFunc {
 		if err == nil {
 			answer, err = do(r, client, source)
 		}
-		caller.Reply(w, answer, err)
+		reply.JSON(w, answer, err)
 	}
 }
 
@@ -67,14 +68,14 @@ func undoSource(r *http.Request, client *manage.Client, source *delivery.Source)
 		From     string   `json:"from"` // the digest that a dry run has answered
 		DryRun   bool     `json:"dryRun"`
 	}
-	if err := caller.Read(r, &body); err != nil {
+	if err := reply.Read(r, &body); err != nil {
 		return nil, err
 	}
 	withData := body.WithData || len(body.DataIn) > 0
 	request := delivery.Request{Undo: true, WithData: withData, DataIn: body.DataIn, From: body.From}
 	u, err := plan.WouldUndo(source.Status, request)
 	if err != nil {
-		return nil, caller.Errorf(http.StatusConflict, "%w", err)
+		return nil, reply.Errorf(http.StatusConflict, "%w", err)
 	}
 	answer := sourceUndo{
 		From: u.From.Name, To: u.To.Name, Digest: u.From.Digest, DataOnly: u.DataOnly, At: u.From.DataTime(),
@@ -104,7 +105,7 @@ func removeSource(r *http.Request, client *manage.Client, source *delivery.Sourc
 	defer cancel()
 	err := client.Remove(ctx, source)
 	if errors.Is(err, manage.ErrUndoing) {
-		return nil, caller.Errorf(http.StatusConflict, "%w", err)
+		return nil, reply.Errorf(http.StatusConflict, "%w", err)
 	} else if err != nil {
 		return nil, fmt.Errorf("remove the source: %w", err)
 	}

@@ -9,9 +9,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 )
 
 // Stopped are those of this package.
@@ -35,7 +35,7 @@ func (ro Stopped) forward(subresource string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		answer, err := ro.open(r, subresource)
 		if err != nil {
-			caller.Reply(w, nil, err)
+			reply.JSON(w, nil, err)
 			return
 		}
 		defer answer.Body.Close()
@@ -51,7 +51,7 @@ func (ro Stopped) open(r *http.Request, subresource string) (*http.Response, err
 	// The agent is asked with this peer's certificate, so no part of the path may lead elsewhere.
 	for _, part := range []string{"namespace", "peer", "uid", "container"} {
 		if len(validation.IsDNS1123Subdomain(r.PathValue(part))) > 0 {
-			return nil, caller.BadRequest("%q is no valid %s", r.PathValue(part), part)
+			return nil, reply.BadRequest("%q is no valid %s", r.PathValue(part), part)
 		}
 	}
 	namespace, peer := r.PathValue("namespace"), r.PathValue("peer")
@@ -60,7 +60,7 @@ func (ro Stopped) open(r *http.Request, subresource string) (*http.Response, err
 		return nil, err
 	}
 	if _, err := ro.Nodes.Get(peer); err != nil { // a cache can only lack it
-		return nil, caller.Errorf(http.StatusGone, "its peer %s has left the cluster, so that is lost", peer)
+		return nil, reply.Errorf(http.StatusGone, "its peer %s has left the cluster, so that is lost", peer)
 	}
 	at := path.Join(apiserver.AgentPath, "stopped", namespace, r.PathValue("uid"), r.PathValue("container"), subresource)
 	answer, err := peerhttp.Named(peer, ro.Do).Open(r.Context(), http.MethodGet, at+"?"+r.URL.Query().Encode(), nil)
@@ -68,8 +68,8 @@ func (ro Stopped) open(r *http.Request, subresource string) (*http.Response, err
 	case err == nil:
 		return answer, nil
 	case code == 0:
-		return nil, caller.Errorf(http.StatusBadGateway, "its peer %s does not answer (%w): see `rookery status`", peer, err)
+		return nil, reply.Errorf(http.StatusBadGateway, "its peer %s does not answer (%w): see `rookery status`", peer, err)
 	default:
-		return nil, caller.Errorf(code, "%w", peerhttp.Plain(err))
+		return nil, reply.Errorf(code, "%w", peerhttp.Plain(err))
 	}
 }

@@ -14,7 +14,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/api/reply"
 )
 
 func TestWhoGetsWhat(t *testing.T) {
@@ -30,7 +30,7 @@ func TestWhoGetsWhat(t *testing.T) {
 			if right.Namespace == "shop" || right.Namespace == "seen" && right.Subresource == "" {
 				return nil
 			}
-			return caller.Errorf(http.StatusForbidden, "no")
+			return reply.Errorf(http.StatusForbidden, "no")
 		},
 		Do: func(peer string, r *http.Request) (*http.Response, error) {
 			code, known := map[string]int{"h1": http.StatusOK, "h2": http.StatusNotFound}[peer]

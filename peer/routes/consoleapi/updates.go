@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/undo"
 	"github.com/rundigitalplatform/rookery/control/rollout/steer"
@@ -47,9 +48,9 @@ func (a answer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	v, err := a(ctx, r)
 	if errors.As(err, new(steer.Refusal)) || errors.As(err, new(undo.Refusal)) || errors.Is(err, checkpoint.ErrNoHistory) {
-		err = caller.Errorf(http.StatusConflict, "%w", err)
+		err = reply.Errorf(http.StatusConflict, "%w", err)
 	}
-	caller.Reply(w, v, err)
+	reply.JSON(w, v, err)
 }
 
 func (ro Updates) client(r *http.Request) (kubernetes.Interface, error) {
@@ -84,7 +85,7 @@ func (s seen) check(u steer.Update) error {
 	}
 	now := attemptOf(u)
 	if now == nil || s.Revision != nil && *s.Revision != now.Revision || s.Step != nil && *s.Step != now.Step {
-		return caller.Errorf(http.StatusConflict,
+		return reply.Errorf(http.StatusConflict,
 			"nothing was changed, because the update of %s has moved on meanwhile: look at it again", u.Name)
 	}
 	return nil
@@ -94,11 +95,11 @@ func (ro Updates) steer(ctx context.Context, r *http.Request) (any, error) {
 	verbs, name := steer.Verbs(), r.PathValue("verb")
 	i := slices.IndexFunc(verbs, func(v steer.Verb) bool { return v.Name == name })
 	if i < 0 {
-		return nil, caller.Errorf(http.StatusNotFound,
+		return nil, reply.Errorf(http.StatusNotFound,
 			"there is no verb %q: there are promote, abort, retry, pause, resume and undo", name)
 	}
 	var expected seen
-	if err := caller.Read(r, &expected); err != nil {
+	if err := reply.Read(r, &expected); err != nil {
 		return nil, err
 	}
 	api, err := ro.client(r)

@@ -4,9 +4,9 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/undo"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 )
 
 type undoRequest struct {
@@ -20,9 +20,9 @@ type undoRequest struct {
 func (q undoRequest) validate() error {
 	switch {
 	case q.Revision < 0:
-		return caller.BadRequest("there is no revision %d: they begin with 1", q.Revision)
+		return reply.BadRequest("there is no revision %d: they begin with 1", q.Revision)
 	case q.Checkpoint != "" && !q.WithData:
-		return caller.BadRequest("checkpoint is for withData: add that, or leave it out")
+		return reply.BadRequest("checkpoint is for withData: add that, or leave it out")
 	}
 	return nil
 }
@@ -30,7 +30,7 @@ func (q undoRequest) validate() error {
 func (ro Updates) undo(kind string) answer {
 	return func(ctx context.Context, r *http.Request) (any, error) {
 		var q undoRequest
-		if err := caller.Read(r, &q); err != nil {
+		if err := reply.Read(r, &q); err != nil {
 			return nil, err
 		}
 		if err := q.validate(); err != nil {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/apps/delivery/errand"
 	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/peer/routes/access"
@@ -50,12 +51,12 @@ func New(cfg Config) *Routes { return &Routes{cfg: cfg} }
 func (rt *Routes) Register(mux *http.ServeMux) {
 	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/compose/{verb}", func(w http.ResponseWriter, r *http.Request) {
 		outcome, err := rt.compose(r)
-		caller.Reply(w, outcome, err)
+		reply.JSON(w, outcome, err)
 	})
-	mux.Handle(directoryRoute, caller.Answer(rt.editDirectory))
+	mux.Handle(directoryRoute, reply.Answer(rt.editDirectory))
 	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/sources", func(w http.ResponseWriter, r *http.Request) {
 		outcome, err := rt.addSource(r)
-		caller.Reply(w, outcome, err)
+		reply.JSON(w, outcome, err)
 	})
 }
 
@@ -70,19 +71,19 @@ func (rt *Routes) compose(r *http.Request) (none errand.Outcome, _ error) {
 		right.Verb = "delete"
 	case errand.Update:
 		if !access.IsAdmin(r) {
-			return none, caller.Errorf(http.StatusForbidden, "only an administrator may pull images for the peers: ask one")
+			return none, reply.Errorf(http.StatusForbidden, "only an administrator may pull images for the peers: ask one")
 		}
 	case errand.Start, errand.Stop, errand.Restart:
 		right = authorizationv1.ResourceAttributes{Namespace: e.Namespace, Resource: "pods", Subresource: e.Verb, Verb: "create"}
 	default:
-		return none, caller.Errorf(http.StatusNotFound,
+		return none, reply.Errorf(http.StatusNotFound,
 			"a Compose project has no verb %q: ask for preview, up, update, down, delete, start, stop or restart", e.Verb)
 	}
 	if err := rt.admit(r, right, body); err != nil {
 		return none, err
 	}
 	if err := e.Project.Validate(); err != nil {
-		return none, caller.BadRequest("%w", err)
+		return none, reply.BadRequest("%w", err)
 	}
 	if e.Verb == errand.Preview || e.Verb == errand.Up {
 		return rt.runEdit(r, e)
@@ -102,13 +103,13 @@ func (rt *Routes) addSource(r *http.Request) (none errand.Outcome, _ error) {
 // admit asks for the one right without which no program is started, and reads the body. The API checks all others.
 func (rt *Routes) admit(r *http.Request, right authorizationv1.ResourceAttributes, body any) error {
 	if len(validation.IsDNS1123Label(right.Namespace)) > 0 {
-		return caller.BadRequest("%q is no name for a namespace: use at most 63 lower-case letters, digits and dashes",
+		return reply.BadRequest("%q is no name for a namespace: use at most 63 lower-case letters, digits and dashes",
 			right.Namespace)
 	}
 	if err := rt.cfg.As.Allowed(r, right); err != nil {
 		return err
 	}
-	return caller.Read(r, body)
+	return reply.Read(r, body)
 }
 
 // run waits for its turn. An errand that changes something goes on when the request ends.
@@ -133,9 +134,9 @@ func (rt *Routes) run(r *http.Request, e errand.Errand) (none errand.Outcome, _ 
 	}
 	outcome, err := rt.cfg.Run(ctx, e, api)
 	if err != nil && errors.Is(context.Cause(ctx), stall.ErrStalled) {
-		err = caller.Errorf(http.StatusGatewayTimeout, "this has not ended within %s, and was stopped: ask again", limit)
+		err = reply.Errorf(http.StatusGatewayTimeout, "this has not ended within %s, and was stopped: ask again", limit)
 	} else if outcome.Error != "" {
-		err = caller.Errorf(outcome.Status, "%s", outcome.Error)
+		err = reply.Errorf(outcome.Status, "%s", outcome.Error)
 	}
 	if err != nil && r.Context().Err() != nil && !e.ReadOnly() {
 		rt.cfg.Log.Warn("work for the console has failed after its page was closed", "namespace", e.Namespace,

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/api/reply"
 )
 
 // atOnce bounds the memory of the programs on a peer. One user has less, and so cannot keep all others waiting.
@@ -32,7 +32,7 @@ func (t *turns) take(ctx context.Context, user string, patience time.Duration) (
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-late:
-			return nil, caller.Errorf(http.StatusTooManyRequests,
+			return nil, reply.Errorf(http.StatusTooManyRequests,
 				"this peer is busy with other Compose projects, and nothing was changed: try again later, or on another peer")
 		}
 	}

@@ -17,11 +17,11 @@ import (
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/apps/compose/projectdir"
 	"github.com/rundigitalplatform/rookery/apps/delivery/errand"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/peer/routes/access"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 )
 
 const (
@@ -41,7 +41,7 @@ type directoryEdit struct {
 // editDirectory answers directoryRoute.
 func (rt *Routes) editDirectory(r *http.Request) (any, error) {
 	var e directoryEdit
-	if err := caller.Read(r, &e); err != nil {
+	if err := reply.Read(r, &e); err != nil {
 		return nil, err
 	}
 	registered, err := projectdir.Registered(rt.cfg.DataDir, e.Namespace, e.Directory)
@@ -49,7 +49,7 @@ func (rt *Routes) editDirectory(r *http.Request) (any, error) {
 		err = registered.Apply(e.Edit, e.DryRun)
 	}
 	if err != nil {
-		return nil, caller.Errorf(http.StatusConflict, "%w", err)
+		return nil, reply.Errorf(http.StatusConflict, "%w", err)
 	}
 	return struct{}{}, nil
 }

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cluster/lobby"
 	"github.com/rundigitalplatform/rookery/internal/host/sockets"
 )
@@ -36,7 +36,7 @@ type Kubelet struct {
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	Sockets     sockets.Stack // nil: the kernel's
 
-	unopened atomic.Pointer[adminapi.Problem] // nil: it is open
+	unopened atomic.Pointer[adminwire.Problem] // nil: it is open
 }
 
 // Run answers on the port until ctx ends. A port that cannot be opened is said once and stops nothing else.
@@ -80,12 +80,12 @@ func (k *Kubelet) failed(err error) {
 	if errors.Is(err, syscall.EADDRINUSE) {
 		cure = "find the program on that port with `ss -lntp` and stop it (perhaps a kubelet), or " + cure
 	}
-	k.unopened.Store(&adminapi.Problem{
-		ID:   adminapi.PeerID(k.Self, "kubelet-port"),
+	k.unopened.Store(&adminwire.Problem{
+		ID:   adminwire.PeerID(k.Self, "kubelet-port"),
 		What: "monitoring does not find the pods of " + k.Self + ": " + err.Error(), Do: cure,
 	})
 	k.Server.Log.Warn("monitoring does not find this peer's pods, trying again", "port", k.Port, "err", err, "cure", cure)
 }
 
 // Problem says why the port is not open; nil: it is, or there is none. It may be called at any time.
-func (k *Kubelet) Problem() *adminapi.Problem { return k.unopened.Load() }
+func (k *Kubelet) Problem() *adminwire.Problem { return k.unopened.Load() }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // timeout bounds the look at the volumes: their copies are asked, and some may be silent.
@@ -34,9 +35,9 @@ func (f Fate) String() string {
 
 // Volume is one that is on the peer.
 type Volume struct {
-	adminapi.Volume
+	inventory.Volume
 	Fate Fate
-	Copy *adminapi.VolumeCopy // the copy that decides the fate; nil for NoCopy and Local
+	Copy *inventory.Copy // the copy that decides the fate; nil for NoCopy and Local
 }
 
 // AtRisk reports whether data may be left behind: no copy is in sync, or pods without a lease may still write.
@@ -61,7 +62,7 @@ func Volumes(ctx context.Context, client *adminapi.Client, peer string) ([]Volum
 }
 
 // On returns those of all volumes that are on a peer, with their fates.
-func On(all []adminapi.Volume, peer string) (on []Volume) {
+func On(all []inventory.Volume, peer string) (on []Volume) {
 	for _, v := range all {
 		if v.Peer == peer {
 			fate, decisive := fateOf(v)
@@ -71,11 +72,11 @@ func On(all []adminapi.Volume, peer string) (on []Volume) {
 	return on
 }
 
-func fateOf(v adminapi.Volume) (Fate, *adminapi.VolumeCopy) {
+func fateOf(v inventory.Volume) (Fate, *inventory.Copy) {
 	if v.Kind != volume.KindReplicated {
 		return Local, nil
 	}
-	var inSync, outdated, silent *adminapi.VolumeCopy
+	var inSync, outdated, silent *inventory.Copy
 	for i := range v.Copies {
 		switch c := &v.Copies[i]; {
 		case c.Unknown != "":
@@ -99,7 +100,7 @@ func fateOf(v adminapi.Volume) (Fate, *adminapi.VolumeCopy) {
 }
 
 // newerCopy returns the newer one of two copies; the first may be nil.
-func newerCopy(a, b *adminapi.VolumeCopy) *adminapi.VolumeCopy {
+func newerCopy(a, b *inventory.Copy) *inventory.Copy {
 	if a != nil && !b.At.After(*a.At) {
 		return a
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/backup/save"
 	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
 	"github.com/rundigitalplatform/rookery/admin/backup/take"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/internal/blobstore"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/peer/volumes"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/operation"
@@ -122,7 +122,7 @@ func (s *Server) settings() (to schedule.Settings, err error) {
 func (s *Server) configured() (schedule.Settings, error) {
 	to, err := s.settings()
 	if err == nil && to.To == "" {
-		err = caller.Errorf(http.StatusConflict, "backups are not set up: run `rookery backup schedule DESTINATION`")
+		err = reply.Errorf(http.StatusConflict, "backups are not set up: run `rookery backup schedule DESTINATION`")
 	}
 	return to, err
 }
@@ -139,7 +139,7 @@ func (s *Server) stored(r *http.Request) (restore.File, error) {
 		return restore.File{}, err
 	}
 	if !slices.ContainsFunc(files, func(f blobstore.File) bool { return f.Name == name }) {
-		return restore.File{}, caller.Errorf(http.StatusNotFound, "there is no backup %q in %s: it may have expired",
+		return restore.File{}, reply.Errorf(http.StatusNotFound, "there is no backup %q in %s: it may have expired",
 			name, to.To)
 	}
 	return fileIn(to, name), nil
@@ -168,7 +168,7 @@ func (s *Server) downloadBackup(w http.ResponseWriter, r *http.Request) {
 		err = blobstore.Send(r.Context(), stored.Store, r.PathValue("name"), w)
 	}
 	if err != nil {
-		caller.Reply(w, nil, err)
+		reply.JSON(w, nil, err)
 	}
 }
 
@@ -181,7 +181,7 @@ func (s *Server) saveBackup(r *http.Request) (any, error) {
 	body := struct {
 		Volumes bool `json:"volumes"`
 	}{Volumes: to.SavesVolumes()}
-	if err := caller.Read(r, &body); err != nil {
+	if err := reply.Read(r, &body); err != nil {
 		return nil, err
 	}
 	op := operation.New(operation.Backup, "Back up the cluster", body.Volumes)

@@ -11,8 +11,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/kept"
 	"github.com/rundigitalplatform/rookery/volume/operation"
@@ -66,7 +66,7 @@ func narrow(all inventory.KeptData, namespace string, created time.Time) invento
 // restoreKept restores by an ID alone, also data of no known claim, and into any namespace.
 func (s *Server) restoreKept(r *http.Request) (any, error) {
 	var body restorepoint.KeptRequest
-	if err := caller.Read(r, &body); err != nil {
+	if err := reply.Read(r, &body); err != nil {
 		return nil, err
 	}
 	return s.submit(r, func() (operation.Operation, any, error) {
@@ -96,7 +96,7 @@ func (s *Server) planKept(r *http.Request, body restorepoint.KeptRequest) (
 	}
 	items, others, err := kept.Find(all.Items, r.PathValue("id"))
 	if err != nil {
-		return op, shown, caller.Errorf(http.StatusNotFound, "%s", strings.Join(append([]string{err.Error()}, unasked(all)...), "\n"))
+		return op, shown, reply.Errorf(http.StatusNotFound, "%s", strings.Join(append([]string{err.Error()}, unasked(all)...), "\n"))
 	}
 	plan, err := restorer.PlanKept(r.Context(), items, body.Claim, body.As)
 	if err != nil {

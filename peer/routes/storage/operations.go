@@ -12,7 +12,8 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/client-go/rest"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/peer/routes/access"
@@ -52,7 +53,7 @@ func (s *Server) submit(r *http.Request, plan func() (op operation.Operation, an
 		}
 		switch {
 		case errors.Is(err, runner.ErrTooMany):
-			return nil, caller.Errorf(http.StatusTooManyRequests, "%w", err)
+			return nil, reply.Errorf(http.StatusTooManyRequests, "%w", err)
 		case !errors.As(err, new(*operation.Busy)):
 			return answer, err
 		case time.Since(began) > operation.Patience || !backoff.Sleep(r.Context(), operation.Patience/4):
@@ -101,7 +102,7 @@ func (s *Server) endOperation(r *http.Request) (any, error) {
 	i := slices.IndexFunc(all, func(op listed) bool { return op.ID == r.PathValue("id") })
 	switch {
 	case i < 0:
-		return nil, caller.Errorf(http.StatusNotFound, "%w", runner.ErrUnknown)
+		return nil, reply.Errorf(http.StatusNotFound, "%w", runner.ErrUnknown)
 	case all[i].Ended == nil && all[i].Irrevocable != "":
 		return nil, refused(fmt.Errorf("%q cannot be cancelled: %s", all[i].Title, all[i].Irrevocable))
 	case all[i].Ended == nil || r.URL.Query().Has("keep"):
@@ -112,15 +113,15 @@ func (s *Server) endOperation(r *http.Request) (any, error) {
 
 // Problems are the operations that are held up, or have failed while nobody watched. Drains, rebalancing and undos tell of
 // their failures in their objects.
-func (s *Server) Problems() (found []adminapi.Problem) {
+func (s *Server) Problems() (found []adminwire.Problem) {
 	all, err := s.site().List()
 	if err != nil {
-		return []adminapi.Problem{{ID: "cluster/operations", What: "no operation can run: " + err.Error(), Do: "upgrade all peers"}}
+		return []adminwire.Problem{{ID: "cluster/operations", What: "no operation can run: " + err.Error(), Do: "upgrade all peers"}}
 	}
 	for _, op := range all {
-		p := adminapi.Problem{ID: "operation/" + op.ID, Early: adminapi.Hidden, Patience: 5 * time.Second}
+		p := adminwire.Problem{ID: "operation/" + op.ID, Early: adminwire.Hidden, Patience: 5 * time.Second}
 		if len(op.Claims) > 0 && op.Kind != operation.Drain {
-			p.Object = adminapi.ObjectOf("PersistentVolumeClaim", op.Claims[0])
+			p.Object = adminwire.ObjectOf("PersistentVolumeClaim", op.Claims[0])
 		}
 		switch {
 		case op.Ended == nil && op.Waiting != "" && op.Irrevocable == "":

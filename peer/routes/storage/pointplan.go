@@ -16,10 +16,10 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/api/folder"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
 	"github.com/rundigitalplatform/rookery/peer/routes/access"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -40,11 +40,11 @@ func (s *Server) restorePoint(r *http.Request) (any, error) {
 		}
 	}
 	var body restorepoint.Request
-	if err := caller.Read(r, &body); err != nil {
+	if err := reply.Read(r, &body); err != nil {
 		return nil, err
 	}
 	if body.As = strings.TrimPrefix(body.As, namespace+"/"); strings.Contains(body.As, "/") {
-		return nil, caller.BadRequest("the new claim has to be in namespace %s: write its name alone", namespace)
+		return nil, reply.BadRequest("the new claim has to be in namespace %s: write its name alone", namespace)
 	}
 	return s.submit(r, func() (op operation.Operation, _ any, _ error) {
 		choice, err := s.choose(r, body)
@@ -135,7 +135,7 @@ func (s *Server) planPoints(r *http.Request, choice restorepoint.Choice, as stri
 		point := choice.Points[claim]
 		data := point.Data[claim]
 		if point.Kind == restorepoint.Kept && data.Reason != lifecycle.Replaced && !access.IsAdmin(r) {
-			return op, shown, caller.Errorf(http.StatusForbidden, "only an administrator may restore %s (%s)", point.Name, point.Reason)
+			return op, shown, reply.Errorf(http.StatusForbidden, "only an administrator may restore %s (%s)", point.Name, point.Reason)
 		}
 		item, err := restorer.Add(r.Context(), &plan, data, as)
 		if op.Claims = append(op.Claims, item.Claim); err != nil {

@@ -16,11 +16,11 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 	"github.com/rundigitalplatform/rookery/control/checkpoint/restorepoint"
 	"github.com/rundigitalplatform/rookery/internal/suggest"
 	"github.com/rundigitalplatform/rookery/peer/routes/access"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/operation/claims"
 )
@@ -117,7 +117,7 @@ func (s *Server) claimsOf(r *http.Request, of string, points []restorepoint.Poin
 	case err != nil || namespace+of == "":
 		return nil, err
 	case namespace == "" || isWorkload && (kind == "" || name == ""):
-		return nil, caller.BadRequest("%q is not a claim or workload of a namespace: write NAME, or deployment/NAME", of)
+		return nil, reply.BadRequest("%q is not a claim or workload of a namespace: write NAME, or deployment/NAME", of)
 	}
 	known, err := knownClaims(ctx, client, namespace, points)
 	switch {
@@ -159,8 +159,8 @@ func knownClaims(ctx context.Context, api kubernetes.Interface, namespace string
 
 func notFound(what, near string) error {
 	if near != "" {
-		return caller.Errorf(http.StatusNotFound, "%s; did you mean %s?", what, near)
+		return reply.Errorf(http.StatusNotFound, "%s; did you mean %s?", what, near)
 	}
-	return caller.Errorf(http.StatusNotFound, "%s: `rookery volumes points` alone lists all. Name a claim as NAMESPACE/NAME, "+
+	return reply.Errorf(http.StatusNotFound, "%s: `rookery volumes points` alone lists all. Name a claim as NAMESPACE/NAME, "+
 		"a workload as deployment/NAME with -n NAMESPACE, and a project as project/NAME", what)
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/backup"
 	"github.com/rundigitalplatform/rookery/admin/backup/restore"
 	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/network/ingress"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/operation"
 	"github.com/rundigitalplatform/rookery/volume/operation/runner"
@@ -42,11 +42,11 @@ type backupRequest struct {
 func (b backupRequest) validate() error {
 	switch {
 	case len(validation.IsDNS1123Label(b.Namespace)) > 0:
-		return caller.BadRequest("%q is not a namespace: name the one that is to be restored", b.Namespace)
+		return reply.BadRequest("%q is not a namespace: name the one that is to be restored", b.Namespace)
 	case b.As != "" && b.Claim == "":
-		return caller.BadRequest("only a claim can be restored under another name: name it")
+		return reply.BadRequest("only a claim can be restored under another name: name it")
 	case b.As != "" && len(validation.IsDNS1123Subdomain(b.As)) > 0:
-		return caller.BadRequest("%q is not a valid claim name: use lower case letters, digits and dashes", b.As)
+		return reply.BadRequest("%q is not a valid claim name: use lower case letters, digits and dashes", b.As)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ type restoration struct {
 
 func (s *Server) restoreBackup(r *http.Request) (any, error) {
 	var body backupRequest
-	if err := caller.Read(r, &body); err != nil {
+	if err := reply.Read(r, &body); err != nil {
 		return nil, err
 	}
 	if err := body.validate(); err != nil {

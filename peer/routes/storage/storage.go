@@ -19,8 +19,8 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/backup"
 	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
 	"github.com/rundigitalplatform/rookery/api/alias"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/cluster/keyring"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/operation/rewind"
@@ -107,20 +107,20 @@ func New(ctx context.Context, cfg Config) *Server {
 // Register adds the routes, each of which has a row in peer/routes/access. Those outside of a namespace check no right
 // themselves, but for the operations, whose path is storage/tasks: they are for administrators.
 func (s *Server) Register(mux *http.ServeMux) {
-	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/volumes/{claim}/move", caller.Answer(s.move))
-	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/volumes/{claim}/promote", caller.Answer(s.promote))
-	mux.HandleFunc("GET /rookery/v1/namespaces/{namespace}/kept", caller.Answer(s.keptIn))
-	mux.HandleFunc("GET /rookery/v1/namespaces/{namespace}/restore-points", caller.Answer(s.listPoints))
-	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/restore", caller.Answer(s.restorePoint))
-	mux.HandleFunc("GET /rookery/v1/restore-points", caller.Answer(s.listPoints))
-	mux.HandleFunc("POST /rookery/v1/kept/{id}/restore", caller.Answer(s.restoreKept))
-	mux.HandleFunc("GET /rookery/v1/backups", caller.Answer(s.listBackups))
-	mux.HandleFunc("POST /rookery/v1/backups", caller.Answer(s.saveBackup))
-	mux.HandleFunc("GET /rookery/v1/backups/{name}", caller.Answer(s.indexBackup))
+	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/volumes/{claim}/move", reply.Answer(s.move))
+	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/volumes/{claim}/promote", reply.Answer(s.promote))
+	mux.HandleFunc("GET /rookery/v1/namespaces/{namespace}/kept", reply.Answer(s.keptIn))
+	mux.HandleFunc("GET /rookery/v1/namespaces/{namespace}/restore-points", reply.Answer(s.listPoints))
+	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/restore", reply.Answer(s.restorePoint))
+	mux.HandleFunc("GET /rookery/v1/restore-points", reply.Answer(s.listPoints))
+	mux.HandleFunc("POST /rookery/v1/kept/{id}/restore", reply.Answer(s.restoreKept))
+	mux.HandleFunc("GET /rookery/v1/backups", reply.Answer(s.listBackups))
+	mux.HandleFunc("POST /rookery/v1/backups", reply.Answer(s.saveBackup))
+	mux.HandleFunc("GET /rookery/v1/backups/{name}", reply.Answer(s.indexBackup))
 	mux.HandleFunc("GET /rookery/v1/backups/{name}/file", s.downloadBackup)
-	mux.HandleFunc("POST /rookery/v1/backups/{name}/restore", caller.Answer(s.restoreBackup))
-	mux.HandleFunc("GET /rookery/v1/storage/tasks", caller.Answer(s.listOperations))
-	mux.HandleFunc("DELETE /rookery/v1/storage/tasks/{id}", caller.Answer(s.endOperation))
+	mux.HandleFunc("POST /rookery/v1/backups/{name}/restore", reply.Answer(s.restoreBackup))
+	mux.HandleFunc("GET /rookery/v1/storage/tasks", reply.Answer(s.listOperations))
+	mux.HandleFunc("DELETE /rookery/v1/storage/tasks/{id}", reply.Answer(s.endOperation))
 }
 
 // client is the sender of r.
@@ -133,4 +133,4 @@ func (s *Server) client(r *http.Request) (kubernetes.Interface, error) {
 }
 
 // refused is the answer to a request whose plan has failed. Nothing was changed.
-func refused(err error) error { return caller.Errorf(http.StatusConflict, "%w", err) }
+func refused(err error) error { return reply.Errorf(http.StatusConflict, "%w", err) }

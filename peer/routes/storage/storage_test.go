@@ -25,7 +25,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/backup/backuptest"
 	"github.com/rundigitalplatform/rookery/api/delivery"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -69,7 +69,7 @@ func (s *site) Config(*http.Request) *rest.Config { return &rest.Config{Transpor
 
 func (s *site) Allowed(_ *http.Request, right authorizationv1.ResourceAttributes) error {
 	if right.Namespace != "shop" {
-		return caller.Errorf(http.StatusForbidden, "may not %s %s", right.Verb, right.Resource)
+		return reply.Errorf(http.StatusForbidden, "may not %s %s", right.Verb, right.Resource)
 	}
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/operation"
 	"github.com/rundigitalplatform/rookery/volume/operation/executor"
@@ -37,7 +37,7 @@ func (s *Server) placing(r *http.Request, pods authorizationv1.ResourceAttribute
 			return body, nil, err
 		}
 	}
-	if err := caller.Read(r, &body); err != nil {
+	if err := reply.Read(r, &body); err != nil {
 		return body, nil, err
 	}
 	client, err := s.client(r)
@@ -50,7 +50,7 @@ func (s *Server) move(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if body.Peer == "" {
-		return nil, caller.BadRequest("name the peer that the volume is to move to")
+		return nil, reply.BadRequest("name the peer that the volume is to move to")
 	}
 	spec := operation.MoveSpec{Namespace: r.PathValue("namespace"), Claim: r.PathValue("claim"), To: body.Peer}
 	return s.submit(r, func() (operation.Operation, any, error) {

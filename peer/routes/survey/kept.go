@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/copies"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -16,12 +15,12 @@ import (
 )
 
 // Kept lists the data that belongs to no volume.
-func (s Survey) Kept(ctx context.Context) (adminapi.KeptData, error) {
+func (s Survey) Kept(ctx context.Context) (inventory.KeptData, error) {
 	t, err := s.look(ctx, true)
 	if err != nil {
-		return adminapi.KeptData{}, err
+		return inventory.KeptData{}, err
 	}
-	all := adminapi.KeptData{Items: t.kept(), Unasked: map[string]string{}, Lacking: t.lacking()}
+	all := inventory.KeptData{Items: t.kept(), Unasked: map[string]string{}, Lacking: t.lacking()}
 	aliases := s.Aliases(all.Items...)
 	for i, k := range all.Items {
 		all.Items[i].Alias = aliases[k.Claim]
@@ -56,12 +55,12 @@ func (t *site) lacking() map[string][]string {
 }
 
 // KeptOf lists the kept data of a claim, given as NAMESPACE/NAME, on the peers that answer. It does not measure it.
-func (s Survey) KeptOf(ctx context.Context, claim string) ([]adminapi.Kept, error) {
+func (s Survey) KeptOf(ctx context.Context, claim string) ([]inventory.Kept, error) {
 	t, err := s.look(ctx, false)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(t.kept(), func(k adminapi.Kept) bool { return k.Claim != claim }), nil
+	return slices.DeleteFunc(t.kept(), func(k inventory.Kept) bool { return k.Claim != claim }), nil
 }
 
 // holding is what one peer has of kept data.
@@ -70,7 +69,7 @@ type holding struct {
 	copies.Data
 }
 
-func (t *site) kept() []adminapi.Kept {
+func (t *site) kept() []inventory.Kept {
 	byName := map[string][]holding{}
 	for _, peer := range slices.Sorted(maps.Keys(t.inventories)) {
 		for name, d := range t.inventories[peer].Data {
@@ -79,11 +78,11 @@ func (t *site) kept() []adminapi.Kept {
 			}
 		}
 	}
-	all := []adminapi.Kept{}
+	all := []inventory.Kept{}
 	for name, holders := range byName {
 		slices.SortStableFunc(holders, newestFirst)
 		best := holders[0]
-		k := adminapi.Kept{
+		k := inventory.Kept{
 			ID: best.Kept.ID, Reason: best.Kept.Reason, Since: best.Kept.Since, Left: best.Kept.Life - best.Kept.Age, Bytes: best.Bytes,
 			Name: name, Snapshot: best.Head.Snapshot, Kind: volume.KindReplicated, Pool: best.Pool,
 		}
@@ -111,7 +110,7 @@ func (t *site) kept() []adminapi.Kept {
 		}
 		all = append(all, k)
 	}
-	slices.SortFunc(all, func(a, b adminapi.Kept) int {
+	slices.SortFunc(all, func(a, b inventory.Kept) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Claim, b.Claim))
 	})
 	return all

@@ -12,8 +12,8 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/volume/copies"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -107,7 +107,7 @@ func TestAPeerThatIsStartingDoesNotSayThatThereAreNoVolumes(t *testing.T) {
 }
 
 func TestDataThatWasRestoredIsNotOfferedAgain(t *testing.T) {
-	kept := []adminapi.Kept{{ID: "id", Name: "k", Claim: "shop/db", Reason: lifecycle.Diverged, Peers: []string{"h2"}}}
+	kept := []inventory.Kept{{ID: "id", Name: "k", Claim: "shop/db", Reason: lifecycle.Diverged, Peers: []string{"h2"}}}
 	for sources, offered := range map[string]bool{",": true, ",k": false, ",k,": false, ",k,other": true} {
 		var r lifecycle.Record
 		r.Claim = "shop/db"

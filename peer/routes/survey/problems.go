@@ -16,12 +16,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/copies"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 	"github.com/rundigitalplatform/rookery/volume/operation/claims"
 )
@@ -36,15 +37,15 @@ const catchUp = 2 * time.Minute
 func digest(text string) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text))) }
 
 // Problems are what a person has to know about volumes.
-func (s Survey) Problems(ctx context.Context) (all []adminapi.Problem) {
+func (s Survey) Problems(ctx context.Context) (all []adminwire.Problem) {
 	t, err := s.recorded(ctx, s.cached)
 	var missing map[string]bool
 	if err == nil {
 		missing, err = s.missingClaims()
 	}
 	if err != nil {
-		return []adminapi.Problem{{
-			ID: "cluster/volumes", What: "the state of the volumes is unknown: " + err.Error(), Do: adminapi.ReadLog("the leader"),
+		return []adminwire.Problem{{
+			ID: "cluster/volumes", What: "the state of the volumes is unknown: " + err.Error(), Do: adminwire.ReadLog("the leader"),
 		}}
 	}
 	if len(t.Records)+len(missing) == 0 && !t.hasPools() {
@@ -55,8 +56,8 @@ func (s Survey) Problems(ctx context.Context) (all []adminapi.Problem) {
 	t.aliases = s.Aliases(kept...)
 	for _, k := range kept {
 		if missing[k.Claim] && k.Reason == lifecycle.Deleted {
-			all = append(all, adminapi.Problem{
-				ID: "kept/" + k.ID + "/" + k.Claim, Early: adminapi.Hidden,
+			all = append(all, adminwire.Problem{
+				ID: "kept/" + k.ID + "/" + k.Claim, Early: adminwire.Hidden,
 				What: "a pod waits for the deleted claim " + t.aliases.Name(k.Claim) + ", whose data is kept for " + timeLeft(k),
 				Do:   "`rookery volumes restore " + k.ID + "` brings it back",
 			})
@@ -67,7 +68,7 @@ func (s Survey) Problems(ctx context.Context) (all []adminapi.Problem) {
 			all = append(all, s.ofClaim(claim, kept, time.Now())...)
 		}
 	}
-	slices.SortFunc(all, func(a, b adminapi.Problem) int { return strings.Compare(a.What, b.What) })
+	slices.SortFunc(all, func(a, b adminwire.Problem) int { return strings.Compare(a.What, b.What) })
 	return slices.Concat(t.damage(), t.underPools(t.endangered()), t.unanswered(), t.disks(), t.poolProblems(), t.misplaced(),
 		t.diverged(kept), t.orphans(kept), all)
 }
@@ -87,7 +88,7 @@ func (s Survey) missingClaims() (map[string]bool, error) {
 	return missing, err
 }
 
-func timeLeft(k adminapi.Kept) string {
+func timeLeft(k inventory.Kept) string {
 	return strings.TrimSuffix(max(k.Left.Round(time.Minute), time.Minute).String(), "0s")
 }
 
@@ -95,20 +96,20 @@ func timeLeft(k adminapi.Kept) string {
 const ending = time.Minute
 
 // ofClaim is what is not as the owner of a claim may think.
-func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []adminapi.Kept, now time.Time) (all []adminapi.Problem) {
+func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []inventory.Kept, now time.Time) (all []adminwire.Problem) {
 	name := claim.Namespace + "/" + claim.Name
 	edit := fmt.Sprintf("correct the annotation: `rookery -n %s edit pvc %s`", claim.Namespace, claim.Name)
 	if err := volume.CheckClaim(claim); err != nil {
-		all = append(all, adminapi.Problem{ID: "claim/" + name + "/settings",
+		all = append(all, adminwire.Problem{ID: "claim/" + name + "/settings",
 			What: alias.Called(claim) + " has an invalid setting, which is ignored: " + strings.ReplaceAll(err.Error(), "\n",
 				"; "), Do: edit})
 	}
 	if err := s.CheckSchedule(claim); err != nil {
-		all = append(all, adminapi.Problem{ID: "claim/" + name + "/schedule", What: alias.Called(claim) + " gets no snapshots: " + err.Error(), Do: edit})
+		all = append(all, adminwire.Problem{ID: "claim/" + name + "/schedule", What: alias.Called(claim) + " gets no snapshots: " + err.Error(), Do: edit})
 	}
 	if at := claim.DeletionTimestamp; at != nil && now.Sub(at.Time) > ending {
-		all = append(all, adminapi.Problem{
-			ID: "claim/" + name + "/deleted", See: adminapi.SeeKept,
+		all = append(all, adminwire.Problem{
+			ID: "claim/" + name + "/deleted", See: adminwire.SeeKept,
 			What: alias.Called(claim) + " was deleted, and is removed as soon as no pod uses it",
 			Do: "if that was a mistake: stop its pods, find its ID with `rookery volumes kept`, " +
 				"and run `rookery volumes restore ID`",
@@ -120,7 +121,7 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []adminapi.Kept, n
 	for _, k := range kept {
 		if k.Claim == name && k.Reason == lifecycle.Deleted && k.Name != claim.Spec.VolumeName {
 			first := map[bool]string{true: "delete the claim and its pods, then "}[k.Kind == volume.KindLocal]
-			all = append(all, adminapi.Problem{
+			all = append(all, adminwire.Problem{
 				ID: "kept/" + k.ID + "/" + name, Object: claimObject(name),
 				What: alias.Called(claim) + " was deleted and created again. Its old data is kept for " + timeLeft(k),
 				Do: fmt.Sprintf("to go back to it: %s`rookery volumes restore %s`; if it is not needed: "+
@@ -132,10 +133,10 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []adminapi.Kept, n
 }
 
 // endangered are the volumes that wait, lack copies, or are nearly full. Snapshots with the same risk are told of once.
-func (t *site) endangered() (all []adminapi.Problem) {
-	risks, snapshots, alone := t.risks(), map[adminapi.Problem][]string{}, map[adminapi.Problem]string{}
+func (t *site) endangered() (all []adminwire.Problem) {
+	risks, snapshots, alone := t.risks(), map[adminwire.Problem][]string{}, map[adminwire.Problem]string{}
 	for _, r := range t.Records {
-		id, what, object := "volume/"+r.Name, "volume "+r.Name, adminapi.ObjectOf("PersistentVolume", r.Name)
+		id, what, object := "volume/"+r.Name, "volume "+r.Name, adminwire.ObjectOf("PersistentVolume", r.Name)
 		if r.Claim != "" {
 			id, what, object = "volume/"+r.Claim, cmp.Or(t.called[r.Claim], "the volume of claim "+r.Claim), claimObject(r.Claim)
 		}
@@ -145,12 +146,12 @@ func (t *site) endangered() (all []adminapi.Problem) {
 			continue
 		}
 		if risk := t.transplanted(r); risk.What != "" {
-			all = append(all, adminapi.Problem{ID: id, Object: object, What: what + " " + risk.What, Do: risk.Do, See: adminapi.SeeKept})
+			all = append(all, adminwire.Problem{ID: id, Object: object, What: what + " " + risk.What, Do: risk.Do, See: adminwire.SeeKept})
 		} else if risk, is := risks[r.Name]; is && r.Frozen {
-			key := adminapi.Problem{What: risk.What, Do: risk.Do, Failover: risk.Waits}
+			key := adminwire.Problem{What: risk.What, Do: risk.Do, Failover: risk.Waits}
 			for _, holder := range append([]string{r.Primary()}, r.Copies...) {
 				if peer, member := t.Peers[holder]; member && !peer.Alive && key.Cause == "" {
-					key.Cause = adminapi.PeerID(holder, adminapi.Away)
+					key.Cause = adminwire.PeerID(holder, adminwire.Away)
 				}
 			}
 			snapshots[key] = append(snapshots[key], r.Claim)
@@ -158,13 +159,13 @@ func (t *site) endangered() (all []adminapi.Problem) {
 				alone[key] = r.Primary()
 			}
 		} else if is {
-			problem := adminapi.Problem{ID: id, Object: object, Patience: catchUp, What: what + " " + risk.What, Do: risk.Do}
+			problem := adminwire.Problem{ID: id, Object: object, Patience: catchUp, What: what + " " + risk.What, Do: risk.Do}
 			problem.Failover = risk.Waits || risk.FailsOver
 			if r.Awaiting && !r.Importing {
-				problem.See = adminapi.SeeBackups
+				problem.See = adminwire.SeeBackups
 			}
 			if r.Restore.Name != "" && !risk.Waits {
-				problem.ID, problem.Early = id+"/restore", adminapi.Hidden
+				problem.ID, problem.Early = id+"/restore", adminwire.Hidden
 			}
 			if risk.Left > 0 { // its own ID keeps the countdown from being folded into the problem of its peer or pool
 				problem.ID = id + "/awaited"
@@ -173,16 +174,16 @@ func (t *site) endangered() (all []adminapi.Problem) {
 				problem.LostWith = r.Primary()
 			}
 			if risk.Waits {
-				problem.Severity, problem.Patience = adminapi.Critical, 0
+				problem.Severity, problem.Patience = adminwire.Critical, 0
 			}
 			if risk.Waits && r.Claim != "" {
-				problem.Cure = adminapi.Cure{Action: adminapi.CurePromote, Label: "Fail over to a copy"}
+				problem.Cure = adminwire.Cure{Action: adminwire.CurePromote, Label: "Fail over to a copy"}
 			}
 			all = append(all, problem)
 		}
 		if r.Target != "" && slices.Contains(r.InSync, r.Target) { // an eviction is refused, or it was annotated by hand
-			all = append(all, adminapi.Problem{
-				ID: id + "/move", Object: object, Early: adminapi.Hidden, Patience: catchUp,
+			all = append(all, adminwire.Problem{
+				ID: id + "/move", Object: object, Early: adminwire.Hidden, Patience: catchUp,
 				What: fmt.Sprintf("%s is moving to %s, and waits for its pods to stop; no restore or image update "+
 					"begins meanwhile", what, r.Target),
 				Do: fmt.Sprintf("see `rookery operations`; if that does not list it, finish it with `rookery volumes move %s %s`, "+
@@ -191,26 +192,26 @@ func (t *site) endangered() (all []adminapi.Problem) {
 			})
 		}
 		if used := t.inventories[r.Primary()].Data[r.Name].Bytes; r.Size > 0 && !r.Ending && used/nearlyFull >= r.Size/100 {
-			full := adminapi.Problem{
+			full := adminwire.Problem{
 				ID: id + "/full", Object: object,
 				What: fmt.Sprintf("%s is %d %% full (`df` in its pod may show more free space)", what, used/max(r.Size/100, 1)),
 				Do:   "delete files in it, or raise the claim's resources.requests.storage",
 			}
 			if r.Claim != "" && !r.Frozen {
 				full.Do = "delete files in it, or grow it: " + growCommand(object, roomy(r.Size, used))
-				full.Cure = adminapi.Cure{Action: adminapi.CureGrow, Label: "Grow the volume"}
+				full.Cure = adminwire.Cure{Action: adminwire.CureGrow, Label: "Grow the volume"}
 			}
 			all = append(all, full)
 		}
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(snapshots), func(a, b adminapi.Problem) int { return strings.Compare(a.What, b.What) }) {
+	for _, key := range slices.SortedFunc(maps.Keys(snapshots), func(a, b adminwire.Problem) int { return strings.Compare(a.What, b.What) }) {
 		what := t.snapshotCalled(snapshots[key][0])
 		if more := len(snapshots[key]) - 1; more > 0 {
 			what += fmt.Sprintf(", like %d more,", more)
 		}
-		all = append(all, adminapi.Problem{
+		all = append(all, adminwire.Problem{
 			ID: "snapshots/" + digest(key.What), Patience: catchUp, What: what + " " + key.What, Do: key.Do, Failover: key.Failover,
-			Object: adminapi.ObjectOf("VolumeSnapshot", snapshots[key][0]), LostWith: alone[key], Cause: key.Cause,
+			Object: adminwire.ObjectOf("VolumeSnapshot", snapshots[key][0]), LostWith: alone[key], Cause: key.Cause,
 		})
 	}
 	return all
@@ -230,24 +231,24 @@ func (t *site) names(claims []string, separator string) string {
 }
 
 // claimObject is the claim "NAMESPACE/NAME"; zero for "".
-func claimObject(key string) adminapi.Object {
+func claimObject(key string) adminwire.Object {
 	if key == "" {
-		return adminapi.Object{}
+		return adminwire.Object{}
 	}
-	return adminapi.ObjectOf("PersistentVolumeClaim", key)
+	return adminwire.ObjectOf("PersistentVolumeClaim", key)
 }
 
 // unanswered are the peers that live and have volumes, and do not say how these are.
-func (t *site) unanswered() (all []adminapi.Problem) {
+func (t *site) unanswered() (all []adminwire.Problem) {
 	for _, peer := range slices.Sorted(maps.Keys(t.silent)) {
 		has := slices.ContainsFunc(t.Records, func(r lifecycle.Record) bool {
 			return !r.Local && (r.Primary() == peer || slices.Contains(r.Copies, peer))
 		})
 		if err := t.silent[peer]; has && !errors.Is(err, errAway) && !errors.Is(err, copies.ErrNoInventory) {
-			all = append(all, adminapi.Problem{
+			all = append(all, adminwire.Problem{
 				ID: "volumes/" + peer + "/silent", Patience: catchUp,
 				What: fmt.Sprintf("peer %s does not report the state of its volumes: %v", peer, err),
-				Do:   "if this lasts, " + adminapi.ReadLog(peer),
+				Do:   "if this lasts, " + adminwire.ReadLog(peer),
 			})
 		}
 	}
@@ -255,18 +256,18 @@ func (t *site) unanswered() (all []adminapi.Problem) {
 }
 
 // disks are the peers whose store cannot be opened, is full, or has lost the files of volumes lately: nothing is kept of these.
-func (t *site) disks() (all []adminapi.Problem) {
+func (t *site) disks() (all []adminwire.Problem) {
 	for _, peer := range slices.Sorted(maps.Keys(t.inventories)) {
 		if why := t.inventories[peer].Broken; why != "" {
-			all = append(all, adminapi.Problem{
+			all = append(all, adminwire.Problem{
 				ID: "volumes/" + peer + "/broken", Patience: catchUp,
 				What: "peer " + peer + " cannot hold replicated volumes or copies: " + why,
 				Do:   "check its disk with `dmesg` and `rookery check`; it is tried again automatically",
 			})
 		}
 		if t.inventories[peer].Full {
-			all = append(all, adminapi.Problem{
-				ID: "volumes/" + peer + "/full", Severity: adminapi.Critical, See: adminapi.SeeKept,
+			all = append(all, adminwire.Problem{
+				ID: "volumes/" + peer + "/full", Severity: adminwire.Critical, See: adminwire.SeeKept,
 				What: "peer " + peer + " has no room left for replicated volumes: writes to them and copies to it fail",
 				Do:   "free space on its disk or in its volumes, or move volumes away" + t.deletable(peer, volume.DefaultPool),
 			})
@@ -276,7 +277,7 @@ func (t *site) disks() (all []adminapi.Problem) {
 				!slices.ContainsFunc(t.Records, func(r lifecycle.Record) bool { return r.Claim == claim })
 		})
 		if len(claims) > 0 {
-			all = append(all, adminapi.Problem{
+			all = append(all, adminwire.Problem{
 				ID: "volumes/" + peer + "/lost",
 				What: fmt.Sprintf("peer %s has lost the files of %s, including writes that were not copied yet",
 					peer, t.names(claims, ", ")),
@@ -289,17 +290,17 @@ func (t *site) disks() (all []adminapi.Problem) {
 }
 
 // orphans are the files of volumes that the cluster does not know, as after `recover`.
-func (t *site) orphans(kept []adminapi.Kept) (all []adminapi.Problem) {
+func (t *site) orphans(kept []inventory.Kept) (all []adminwire.Problem) {
 	for _, k := range kept {
 		if k.Reason == lifecycle.Orphaned && k.Claim != "" && t.inventories[k.Peers[0]].Data[k.Name].Files {
-			all = append(all, adminapi.Problem{
+			all = append(all, adminwire.Problem{
 				ID:   "kept/" + k.ID,
 				What: fmt.Sprintf("the files of an unknown claim %s are kept on %s", t.aliases.Name(k.Claim), k.Peers[0]),
 				Do: fmt.Sprintf("to restore the claim: `rookery volumes restore %[1]s`; if it was deleted: "+
 					"`rookery volumes discard %[1]s`", k.ID),
 			})
 		} else if k.Reason == lifecycle.Orphaned && k.Former.Current {
-			all = append(all, adminapi.Problem{
+			all = append(all, adminwire.Problem{
 				ID:   "kept/" + k.ID,
 				What: fmt.Sprintf("%s has data of %s from an earlier installation, which no volume uses", k.Peers[0], k.Former),
 				Do: fmt.Sprintf("run `rookery compose up -d` for its project as root on %s, which offers it to new volumes; or "+
@@ -312,8 +313,8 @@ func (t *site) orphans(kept []adminapi.Kept) (all []adminapi.Problem) {
 }
 
 // diverged is kept data that a volume went on without, after a failover or a restore that no person has asked for.
-func (t *site) diverged(kept []adminapi.Kept) (all []adminapi.Problem) {
-	claims, restored, first := map[string][]string{}, map[string][]string{}, []adminapi.Kept{}
+func (t *site) diverged(kept []inventory.Kept) (all []adminwire.Problem) {
+	claims, restored, first := map[string][]string{}, map[string][]string{}, []inventory.Kept{}
 	for _, k := range kept {
 		if k.Reason != lifecycle.Diverged && (k.Reason != lifecycle.Replaced || k.Left >= 0) {
 			continue
@@ -329,7 +330,7 @@ func (t *site) diverged(kept []adminapi.Kept) (all []adminapi.Problem) {
 	}
 	for _, k := range first {
 		if len(restored[k.ID]) == len(claims[k.ID]) { // the command was ended before it could discard the data
-			all = append(all, adminapi.Problem{
+			all = append(all, adminwire.Problem{
 				ID: "kept/" + k.ID, Object: claimObject(k.Claim),
 				What: fmt.Sprintf("%s was restored from the kept data %s, which still uses space on %s",
 					t.names(claims[k.ID], " and "), k.ID, strings.Join(k.Peers, " and ")),
@@ -345,7 +346,7 @@ func (t *site) diverged(kept []adminapi.Kept) (all []adminapi.Problem) {
 			what = "%s went back to a checkpoint when an update failed; the writes since that checkpoint, " +
 				"which may have been acknowledged, are kept on %s"
 		}
-		all = append(all, adminapi.Problem{
+		all = append(all, adminwire.Problem{
 			ID: "kept/" + k.ID, Object: claimObject(k.Claim),
 			What: fmt.Sprintf(what, t.names(claims[k.ID], " and "), strings.Join(k.Peers, " and ")),
 			Do: fmt.Sprintf("to see the files, and take single ones back: `rookery volumes diff %[1]s`; to go back to all of it: "+
@@ -359,7 +360,7 @@ func (t *site) diverged(kept []adminapi.Kept) (all []adminapi.Problem) {
 func roomy(size, used int64) int64 { return max(2, used/nearlyFull*100/size+1) * size }
 
 // growCommand is the quoted command that sets the size of a claim, in bytes.
-func growCommand(claim adminapi.Object, size int64) string {
+func growCommand(claim adminwire.Object, size int64) string {
 	patch := fmt.Sprintf(`{"spec":{"resources":{"requests":{"storage":%q}}}}`, resource.NewQuantity(size, resource.BinarySI))
 	return fmt.Sprintf("`rookery -n %s patch pvc %s -p '%s'`", claim.Namespace, claim.Name, patch)
 }

@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
@@ -202,7 +201,7 @@ func (t *site) health(r lifecycle.Record) lifecycle.Health {
 }
 
 // Aliases are those of the claims that exist, and of the deleted ones of some kept data.
-func (s Survey) Aliases(kept ...adminapi.Kept) alias.Set {
+func (s Survey) Aliases(kept ...inventory.Kept) alias.Set {
 	claims, _ := s.Claims.List(labels.Everything()) // a cache does not fail
 	all := alias.All(claims)
 	for _, k := range kept {
@@ -212,7 +211,7 @@ func (s Survey) Aliases(kept ...adminapi.Kept) alias.Set {
 }
 
 // Volumes lists the cluster's own PersistentVolumes.
-func (s Survey) Volumes(ctx context.Context) ([]adminapi.Volume, error) {
+func (s Survey) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 	t, err := s.look(ctx, false)
 	if err != nil {
 		return nil, err
@@ -223,11 +222,11 @@ func (s Survey) Volumes(ctx context.Context) ([]adminapi.Volume, error) {
 			return nil, err
 		}
 	}
-	out, risks, aliases := []adminapi.Volume{}, t.risks(), s.Aliases()
+	out, risks, aliases := []inventory.Volume{}, t.risks(), s.Aliases()
 	for _, pv := range t.volumes {
 		r := volume.RecordOf(pv, nil)
 		primary := t.inventories[r.Primary()]
-		v := adminapi.Volume{
+		v := inventory.Volume{
 			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim, Importing: r.Importing,
 			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r), Unfenced: r.Pinned,
 			Restoring: r.Awaiting && !r.Importing, Unsettled: unsettled(r, checkpoints), Damaged: primary.Data[r.Name].Damaged,
@@ -244,7 +243,7 @@ func (s Survey) Volumes(ctx context.Context) ([]adminapi.Volume, error) {
 		v.Transfers = transfers(primary.Sending[r.Name], v.Used)
 		out = append(out, v)
 	}
-	slices.SortFunc(out, func(a, b adminapi.Volume) int {
+	slices.SortFunc(out, func(a, b inventory.Volume) int {
 		return cmp.Or(cmp.Compare(a.Claim, b.Claim), cmp.Compare(a.Name, b.Name))
 	})
 	return out, nil
@@ -266,9 +265,9 @@ func (t *site) synchronousWith(r lifecycle.Record) (with string) {
 }
 
 // recordedCopy is what a volume's record says of a peer's copy.
-func recordedCopy(r lifecycle.Record, peer string) adminapi.VolumeCopy {
+func recordedCopy(r lifecycle.Record, peer string) inventory.Copy {
 	inSync := slices.Contains(r.InSync, peer)
-	return adminapi.VolumeCopy{Peer: peer, Outdated: !inSync, Synchronous: inSync && r.Synchronous != ""}
+	return inventory.Copy{Peer: peer, Outdated: !inSync, Synchronous: inSync && r.Synchronous != ""}
 }
 
 // transfers are those of a volume that takes so many bytes, by peer.
@@ -285,7 +284,7 @@ func transfers(sending []copies.Sending, used int64) (all []inventory.Transfer) 
 }
 
 // copies are those of a volume: as old as its primary knows, else as their snapshots are.
-func (s Survey) copies(ctx context.Context, t *site, pv *v1.PersistentVolume, r lifecycle.Record) (all []adminapi.VolumeCopy) {
+func (s Survey) copies(ctx context.Context, t *site, pv *v1.PersistentVolume, r lifecycle.Record) (all []inventory.Copy) {
 	legacy := sync.OnceValue(func() []copies.State {
 		ctx, cancel := context.WithTimeout(ctx, quick)
 		defer cancel()
@@ -329,7 +328,7 @@ func takenAt(head lifecycle.Position) *time.Time {
 }
 
 // Costs are what a PersistentVolume and its group could go on with, without their primary.
-func (s Survey) Costs(ctx context.Context, name string) (costs adminapi.Promotion, err error) {
+func (s Survey) Costs(ctx context.Context, name string) (costs inventory.Promotion, err error) {
 	t, err := s.look(ctx, false)
 	if err != nil {
 		return costs, err
@@ -368,12 +367,12 @@ func (s Survey) Costs(ctx context.Context, name string) (costs adminapi.Promotio
 		for _, peer := range r.InSync {
 			is, member := t.Peers[peer]
 			if _, answered := heads[peer]; member && !answered &&
-				!slices.ContainsFunc(costs.Silent, func(c adminapi.VolumeCopy) bool { return c.Peer == peer }) {
-				costs.Silent = append(costs.Silent, adminapi.VolumeCopy{Peer: peer, Away: !is.Alive})
+				!slices.ContainsFunc(costs.Silent, func(c inventory.Copy) bool { return c.Peer == peer }) {
+				costs.Silent = append(costs.Silent, inventory.Copy{Peer: peer, Away: !is.Alive})
 			}
 		}
 		i := slices.IndexFunc(t.volumes, func(pv *v1.PersistentVolume) bool { return volume.Name(pv) == r.Name })
-		v := adminapi.PromotedVolume{Name: t.volumes[i].Name, Claim: r.Claim, Alias: alias.OfVolume(t.volumes[i])[r.Claim]}
+		v := inventory.PromotedVolume{Name: t.volumes[i].Name, Claim: r.Claim, Alias: alias.OfVolume(t.volumes[i])[r.Claim]}
 		for peer, has := range heads {
 			if r.Usable(has[r.Name]) {
 				c := recordedCopy(r, peer)
@@ -382,7 +381,7 @@ func (s Survey) Costs(ctx context.Context, name string) (costs adminapi.Promotio
 			}
 		}
 		newer := t.inventories[r.Primary()].Health[r.Name].Newer
-		slices.SortFunc(v.Copies, func(a, b adminapi.VolumeCopy) int {
+		slices.SortFunc(v.Copies, func(a, b inventory.Copy) int {
 			if x, y := slices.Index(newer, a.Peer), slices.Index(newer, b.Peer); (x < 0) != (y < 0) {
 				return y - x // a disk that was rolled back may have later snapshots of older data
 			}

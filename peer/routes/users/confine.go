@@ -15,7 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/confinement"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
+	"github.com/rundigitalplatform/rookery/api/reply"
 )
 
 // plan is what a grant does beside its binding.
@@ -38,7 +38,7 @@ func (a asked) planGrant(name string, role adminwire.Role) (p plan, _ error) {
 	root := fmt.Sprintf("With the role %s, %s can become root on every machine.", role, name)
 	accepted := a.URL.Query().Get(adminwire.Unconfined) == "true"
 	if role.Namespace == "" && !accepted {
-		return p, caller.Errorf(http.StatusPreconditionRequired, "%s Nothing was changed. Give the role in one namespace", root)
+		return p, reply.Errorf(http.StatusPreconditionRequired, "%s Nothing was changed. Give the role in one namespace", root)
 	} else if role.Namespace == "" {
 		return plan{answer: adminwire.UserChange{Warning: root}}, nil
 	}
@@ -55,7 +55,7 @@ func (a asked) planGrant(name string, role adminwire.Role) (p plan, _ error) {
 	case accepted:
 		p.level, p.answer.Warning = "privileged", root
 	case len(obstacles) > 0:
-		return p, caller.Errorf(http.StatusPreconditionRequired, "%s would be root on every machine, because the "+
+		return p, reply.Errorf(http.StatusPreconditionRequired, "%s would be root on every machine, because the "+
 			"namespace %s cannot be confined: %s. Nothing was changed. Remove the cause, or choose the role view",
 			name, namespace.Name, strings.Join(obstacles, "; "))
 	default:

@@ -12,8 +12,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/carried"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/apiserver/accounts"
-	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 )
 
 // roles reads and writes bindings. Here a ClusterRoleBinding is a RoleBinding without a namespace.
@@ -63,7 +63,7 @@ func (r roles) bindings(ctx context.Context) (all []rbacv1.RoleBinding, _ error)
 func (r roles) grant(ctx context.Context, name string, role adminwire.Role, dryRun ...string) error {
 	granted, err := r.clusterRole(ctx, role.Name)
 	if role.Name == "" || apierrors.IsNotFound(err) {
-		return caller.BadRequest("there is no ClusterRole %q: the usual ones are view, operator, edit, admin and cluster-admin", role.Name)
+		return reply.BadRequest("there is no ClusterRole %q: the usual ones are view, operator, edit, admin and cluster-admin", role.Name)
 	} else if err != nil {
 		return fmt.Errorf("get role: %w", err)
 	}

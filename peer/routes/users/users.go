@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/api/adminwire"
+	"github.com/rundigitalplatform/rookery/api/reply"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
 	"github.com/rundigitalplatform/rookery/control/apiserver/accounts"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
@@ -55,7 +56,7 @@ func Register(mux *http.ServeMux, as *caller.Caller, api *apiserver.Server, site
 			if err == nil {
 				v, err = answer(asked{r, name, users, roles{client.RbacV1()}, client, api, site})
 			}
-			caller.Reply(w, v, err)
+			reply.JSON(w, v, err)
 		})
 	}
 }
@@ -64,7 +65,7 @@ func Register(mux *http.ServeMux, as *caller.Caller, api *apiserver.Server, site
 func withBody[Body any](do func(asked, Body) (any, error)) func(asked) (any, error) {
 	return func(a asked) (any, error) {
 		var body Body
-		if err := caller.Read(a.Request, &body); err != nil {
+		if err := reply.Read(a.Request, &body); err != nil {
 			return nil, err
 		}
 		return do(a, body)
@@ -115,7 +116,7 @@ func (a asked) add(u adminwire.NewUser) (any, error) {
 // remove takes the roles first, so that a later user of that name finds none.
 func (a asked) remove(struct{}) error {
 	if caller.User(a.Request).GetName() == accounts.Prefix+a.name {
-		return caller.Errorf(http.StatusConflict,
+		return reply.Errorf(http.StatusConflict,
 			"you cannot remove yourself: ask another administrator, or run `rookery users remove %s` on a peer", a.name)
 	}
 	if _, err := a.roles.revoke(a.Context(), a.name, nil); err != nil {
@@ -139,11 +140,11 @@ func (a asked) grant(role adminwire.Role) (any, error) {
 func (a asked) revoke(role adminwire.Role) error {
 	// So that no site is left without an administrator who can sign in.
 	if caller.User(a.Request).GetName() == accounts.Prefix+a.name && role == (adminwire.Role{Name: "cluster-admin"}) {
-		return caller.Errorf(http.StatusConflict, "you cannot revoke your own role cluster-admin: ask another administrator")
+		return reply.Errorf(http.StatusConflict, "you cannot revoke your own role cluster-admin: ask another administrator")
 	}
 	had, err := a.roles.revoke(a.Context(), a.name, &role)
 	if err == nil && !had {
-		return caller.Errorf(http.StatusNotFound, "%s does not have the role %s: `rookery users` lists the roles", a.name, role)
+		return reply.Errorf(http.StatusNotFound, "%s does not have the role %s: `rookery users` lists the roles", a.name, role)
 	}
 	return err
 }

@@ -44,9 +44,6 @@ type Pair struct {
 	Replacing func(ctx context.Context, hash string) error
 }
 
-// ErrBusy is that a side was written to while it was copied. That is no fault: call Await and Sync again.
-var ErrBusy = fileops.ErrChanged
-
 // Sync makes both sides equal. If neither has changed, it reads no content and returns base. The result replaces base
 // after an error too. After one other than [ErrBusy] the caller backs off: each try may copy the whole file.
 func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
@@ -86,13 +83,13 @@ func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 		}
 	}
 	if loser.File, err = overwrite(ctx, *winner, *loser); err != nil {
-		if kept != "" && errors.Is(err, ErrBusy) {
+		if kept != "" && errors.Is(err, fileops.ErrChanged) {
 			base.Kept, err = "", errors.Join(err, p.remove(kept))
 		}
 		return base, fmt.Errorf("copy %s: %w", p.Name, err)
 	}
 	// The new ETag may cover somebody else's write too, so it counts only if the content bears it out.
-	if err = loser.hash(ctx); errors.Is(err, ErrBusy) {
+	if err = loser.hash(ctx); errors.Is(err, fileops.ErrChanged) {
 		err = nil
 	}
 	return baseOf(winner.version, machine, volume), err

@@ -179,7 +179,7 @@ func TestWalk(t *testing.T) {
 					}
 				}
 				next, err := r.pair.Sync(r.Context(), base)
-				if err != nil && !errors.Is(err, ErrBusy) && !errors.Is(err, io.ErrUnexpectedEOF) {
+				if err != nil && !errors.Is(err, fileops.ErrChanged) && !errors.Is(err, io.ErrUnexpectedEOF) {
 					r.Fatalf("seed %d, step %d: %v", seed, step, err)
 				}
 				if dice.IntN(5) > 0 { // else the daemon is killed

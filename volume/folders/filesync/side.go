@@ -111,7 +111,7 @@ func (p Pair) Edited(ctx context.Context, base Base) (bool, error) {
 func (p Pair) Equal(ctx context.Context) (bool, error) {
 	machine, unread := p.lookAtMachine(ctx, Base{})
 	volume, err := p.lookAtVolume(ctx, Base{})
-	if err = cmp.Or(unread, err); errors.Is(err, ErrBusy) {
+	if err = cmp.Or(unread, err); errors.Is(err, fileops.ErrChanged) {
 		return false, nil
 	}
 	return machine.version.Hash == volume.version.Hash, err
@@ -133,7 +133,7 @@ func (s *side) hash(ctx context.Context) error {
 func (s side) unchanged(ctx context.Context) error {
 	now, err := s.at.stat(ctx)
 	if err == nil && now.ETag != s.ETag {
-		return ErrBusy
+		return fileops.ErrChanged
 	}
 	return err
 }

@@ -36,6 +36,7 @@ import (
 	"k8s.io/kubernetes/pkg/capabilities"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/compose/facts"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/apps/compose/translate"
 )
@@ -54,7 +55,7 @@ func siteFor(project *types.Project) compose.Site {
 	}
 	needs := translate.Needs(project)
 	for _, path := range needs.Paths {
-		file := compose.HostFile{Type: fs.ModeDir}
+		file := facts.File{Type: fs.ModeDir}
 		if strings.HasPrefix(path, "/dev/") {
 			file.Type = fs.ModeDevice | fs.ModeCharDevice
 		}

@@ -7,7 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/adminapi"
+	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/folder"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/peer"
@@ -29,7 +29,7 @@ type attacher struct {
 
 func (m mountsOf) Folders(cfg folders.Config) peer.Folders { return attacher{cfg, &m.machine.folders} }
 
-func (attacher) Problems() []adminapi.Problem { return nil }
+func (attacher) Problems() []adminwire.Problem { return nil }
 
 func (a attacher) Run(ctx context.Context) error {
 	shown := map[folder.Entry]bool{}

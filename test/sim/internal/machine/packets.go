@@ -11,6 +11,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/nft"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/test/sim/internal/lan"
 )
@@ -21,7 +22,7 @@ type packets struct {
 
 	mu       sync.Mutex
 	pods     map[string]netip.Addr // by UID
-	peers    []network.Peer
+	peers    []overlay.Peer
 	sections map[string]nft.State
 }
 

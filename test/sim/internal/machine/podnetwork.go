@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/network/nft"
+	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 
 // podNetwork implements peer.PodNetwork, for one IP family.
@@ -81,7 +82,7 @@ func (n *podNetwork) PodAt(addr netip.Addr) string {
 	return ""
 }
 
-func (n *podNetwork) SetPeers(_ context.Context, peers []network.Peer) error {
+func (n *podNetwork) SetPeers(_ context.Context, peers []overlay.Peer) error {
 	return n.change(func() { n.peers = slices.Clone(peers) })
 }
 
@@ -112,7 +113,7 @@ func (*podNetwork) SetAnnouncer(*announce.Announcer)              {}
 func (*podNetwork) RouteResolver(string, int) (netip.Addr, error) { return netip.Addr{}, nil }
 func (*podNetwork) Silent() ([]string, error)                     { return nil, nil }
 func (*podNetwork) Paths(context.Context, bool) []network.Path    { return nil }
-func (*podNetwork) Masqueraded() []network.Peer                   { return nil }
+func (*podNetwork) Masqueraded() []overlay.Peer                   { return nil }
 func (*podNetwork) PublishingErr() error                          { return nil }
 func (*podNetwork) StandInsErr() error                            { return nil }
 

@@ -1,19 +1,6 @@
-package adminapi
+package adminwire
 
-import (
-	"strings"
-
-	"github.com/rundigitalplatform/rookery/api/adminwire"
-)
-
-type (
-	Object = adminwire.Object // an object of the Kubernetes API, or a peer
-	Cure   = adminwire.Cure   // one request that may end a problem
-	Action = adminwire.Action // what a Cure does
-)
-
-// KindPeer is the Kind of an [Object] that is a machine.
-const KindPeer = adminwire.KindPeer
+import "strings"
 
 // ObjectOf is the object of a kind that "NAMESPACE/NAME" or "NAME" names.
 func ObjectOf(kind, key string) Object {
