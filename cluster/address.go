@@ -27,11 +27,6 @@ type Devices struct {
 // Addresses is [Devices.Addresses] of this machine.
 func Addresses(own []netip.Prefix) ([]netip.Addr, error) { return Devices{Own: own}.Addresses() }
 
-// OtherAddress is [Devices.OtherAddress] of this machine.
-func OtherAddress(a, current netip.Addr, own []netip.Prefix) (netip.Addr, error) {
-	return Devices{Own: own}.OtherAddress(a, current)
-}
-
 // AddressTowards is the one from which the kernel reaches the first of towards that it has
 // a route to; zero if it has none to any. own is [Devices.Own]. No packet is sent.
 func AddressTowards(towards []netip.AddrPort, own []netip.Prefix) (netip.Addr, error) {

@@ -133,7 +133,7 @@ func (c *clones) claim() claim {
 	return own
 }
 
-// ask tells whether another process with this peer's key answers at an address, and goes on. An older version does.
+// ask tells whether another process with this peer's key answers at an address, and goes on.
 func (c *clones) ask(ctx context.Context, at netip.AddrPort, own claim) (beaten bool) {
 	if c.m.cfg.Links == nil {
 		return false

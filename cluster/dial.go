@@ -15,9 +15,6 @@ const dialTimeout = 3 * time.Second
 // ErrUnresolved says that nobody knows where a peer is.
 var ErrUnresolved = errors.New("the address of the peer is not known")
 
-// errOlder says that the other side was reached and refused to speak a protocol.
-var errOlder = errors.New("it seems to be an older Rookery, without the protocol")
-
 // TLSConfig is for dialling the peer called name with our own certificate: the
 // other side must be that peer, whatever its address, and not removed. Each
 // call returns a new one; the caller sets NextProtos.
@@ -67,8 +64,8 @@ func (p *Port) secure(ctx context.Context, conn net.Conn, name, protocol string)
 		err = tc.HandshakeContext(ctx)
 	}
 	cs := tc.ConnectionState()
-	if alerted(err) || err == nil && cs.NegotiatedProtocol != protocol {
-		err = fmt.Errorf("dial %s: %w %s", conn.RemoteAddr(), errOlder, protocol)
+	if err == nil && cs.NegotiatedProtocol != protocol {
+		err = fmt.Errorf("dial %s: the other side does not speak %s", conn.RemoteAddr(), protocol)
 	}
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
@@ -83,11 +80,4 @@ func (p *Port) secure(ctx context.Context, conn net.Conn, name, protocol string)
 		return nil, err
 	}
 	return p.track(tc, name, fp), nil
-}
-
-// alerted tells whether a handshake ended with the other side's word that it knows no such protocol.
-func alerted(err error) bool {
-	var op *net.OpError
-	// crypto/tls has no better sign of the alert.
-	return errors.As(err, &op) && op.Op == "remote error" && op.Err.Error() == "tls: no application protocol"
 }

@@ -115,6 +115,9 @@ func Join(ctx context.Context, host, token string, o JoinOptions) (*Joined, erro
 	if err != nil {
 		return nil, err
 	}
+	if err := checkSite(res.Peers, o.Name); err != nil {
+		return nil, err
+	}
 	// The identity comes last: once it is there, the next `up` resumes with it, and must know whom to ask.
 	if err := saveKnown(o.Dir, knownOf(res.Peers, o.Name)); err != nil {
 		return nil, err
@@ -129,15 +132,28 @@ func Join(ctx context.Context, host, token string, o JoinOptions) (*Joined, erro
 			return nil, err
 		}
 	}
-	bundle := &res.Bundle
-	if o.Witness { // the other side may be of a version that sends all
-		bundle = bundle.ForWitness()
-	}
-	id, err := keys.Adopt(bundle)
+	id, err := keys.Adopt(&res.Bundle)
 	if err != nil {
 		return nil, err
 	}
 	return &Joined{Identity: id, Self: res.Peer, Peers: res.Peers}, nil
+}
+
+// checkSite fails if all peers of a site are too old. Such a site accepts any joiner. A newer site may still have the
+// record of an old peer that is gone.
+func checkSite(peers []Peer, joiner string) (err error) {
+	for _, p := range peers {
+		if p.Name == joiner {
+			continue
+		}
+		if err = CheckVersion(p.Name, p.Version); err == nil {
+			return nil
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%w. Then join again, or run `rookery peers remove %s` in that site", err, joiner)
+	}
+	return nil
 }
 
 func localAddr(c net.Conn) netip.Addr {
@@ -206,7 +222,7 @@ func postJoin(ctx context.Context, conn net.Conn, addr string, req joinRequest) 
 	if hres.StatusCode != http.StatusOK {
 		f := joinFailure{Code: "internal", Message: hres.Status}
 		if err := json.Unmarshal(data, &f); err != nil || f.Message == "" {
-			f.Message = hres.Status // not ours: a proxy's, or an older version's
+			f.Message = hres.Status // not ours: a proxy's
 		}
 		return nil, &JoinError{Host: addr, Code: f.Code, Message: f.Message}
 	}

@@ -233,6 +233,43 @@ func TestJoinRefused(t *testing.T) {
 	}
 }
 
+func TestJoinAcrossTooManyVersions(t *testing.T) {
+	s := newSite(t)
+	_, err := Join(t.Context(), s.host, s.token(t), JoinOptions{Dir: t.TempDir(), Name: "two", Version: "0.4.0"})
+	if !errors.Is(err, ErrOlder) || !strings.Contains(err.Error(), "Upgrade all peers to "+OldestVersion) {
+		t.Errorf("an old machine joins: %v", err)
+	}
+	if _, err := s.registry.Peer("two"); !errors.Is(err, ErrNoPeer) {
+		t.Errorf("a record was left: %v", err)
+	}
+
+	old := peer("old", "key of old")
+	old.Version = "0.4.0"
+	if _, err := s.registry.Register(t.Context(), old); err != nil {
+		t.Fatal(err)
+	}
+	if _, err = Join(t.Context(), s.host, s.token(t), JoinOptions{Dir: t.TempDir(), Name: "new", Version: "0.6.0"}); err != nil {
+		t.Errorf("the record of one old peer keeps a machine out: %v", err)
+	}
+
+	s = newSite(t)
+	if old, err = s.registry.Peer("one"); err != nil {
+		t.Fatal(err)
+	}
+	old.Version = "0.4.0"
+	if _, err := s.registry.Register(t.Context(), old); err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	_, err = Join(t.Context(), s.host, s.token(t), JoinOptions{Dir: dir, Name: "two", Version: "0.6.0"})
+	if !errors.Is(err, ErrOlder) || !strings.Contains(err.Error(), "rookery peers remove two") {
+		t.Errorf("a new machine joins an old site: %v", err)
+	}
+	if ok, err := identity.Exists(dir); ok || err != nil {
+		t.Errorf("an identity was left: %v, %v", ok, err)
+	}
+}
+
 func TestJoinWithoutQuorum(t *testing.T) {
 	s := newSite(t)
 	token := s.token(t)

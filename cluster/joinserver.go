@@ -91,6 +91,9 @@ func (h *JoinHandler) join(ctx context.Context, req joinRequest, from netip.Addr
 	if h.Refusal != nil {
 		return nil, fmt.Errorf("%w: %w", ErrJoinRequest, h.Refusal)
 	}
+	if err := CheckVersion("the joining machine", req.Version); err != nil {
+		return nil, err
+	}
 	if !req.Address.IsValid() {
 		req.Address = from
 	}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -265,8 +264,6 @@ func (k *Keepers) ask(ctx context.Context, wg *sync.WaitGroup, name string, own 
 		case err == nil && a.Removed:
 			k.removed.Store(true)
 			k.members.Changed()
-		case errors.Is(err, errOlder): // that peer is met as ever
-			err = nil
 		case err == nil && !a.Reached && a.Why == "":
 			a.Why = "it does not say"
 		}

@@ -268,15 +268,6 @@ func TestQuestionsAreRefused(t *testing.T) {
 	}
 }
 
-// An older Rookery knows nothing of all this, and is met as ever.
-func TestOlderPeerIsMetAsEver(t *testing.T) {
-	id := identitytest.New(t, "a")
-	a := start(t, id, false)
-	a.port.tls.NextProtos = []string{ProtocolRaft, ProtocolStore, "h2", "http/1.1"}
-	b := start(t, identitytest.Join(t, id, "b"), true, a)
-	poll.Until(t, 20*time.Second, "b has tried", func() bool { return b.dialledBy("a") })
-}
-
 // A peer that can be dialled again is, and what runs over the kept connection goes on.
 func TestKeptConnectionIsRetired(t *testing.T) {
 	id := identitytest.New(t, "a")

@@ -37,7 +37,7 @@ type Peer struct {
 	WireGuardKey string       `json:"wireGuardKey"` // public, base64
 	Fingerprint  string       `json:"fingerprint"`  // of the peer's key, see identity.Fingerprint
 	Version      string       `json:"version"`
-	Forms        int          `json:"forms,omitempty"` // see [Forms]; 0: its program is older than that
+	Forms        int          `json:"forms,omitempty"` // see [Forms]
 	// Authorities tells which CAs the peer accepts and shows, see identity.Identity.AuthoritiesMark.
 	Authorities string `json:"authorities,omitempty"`
 	// GossipKeys is the serial number of the peer's gossip keys, see identity.GossipKeys.

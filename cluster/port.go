@@ -208,15 +208,6 @@ func (p *Port) Listener(protocol string) net.Listener {
 // and calls [lobby.Admit] for clients that it knows.
 func (p *Port) API() net.Listener { return p.listeners[""] }
 
-// PeerName tells which peer is on the other side of a connection that a peer
-// protocol's listener gave; "" for any other connection.
-func PeerName(c net.Conn) string {
-	if pc, ok := c.(*peerConn); ok {
-		return pc.name
-	}
-	return ""
-}
-
 // Run accepts connections until ctx ends, and returns when all of its goroutines
 // are gone and every connection between peers is closed. API connections are the http.Server's to close.
 func (p *Port) Run(ctx context.Context) error {

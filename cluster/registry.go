@@ -135,15 +135,7 @@ func (r *Registry) tryRegister(ctx context.Context, p Peer) (Peer, bool, error) 
 			return Peer{}, false, err
 		}
 		p.PodCIDR, p.Joined = cidr, r.now().UTC().Truncate(time.Second)
-		forms, _ := r.store.Get(formsKey)
-		if r.forms() > p.Forms {
-			return Peer{}, false, fmt.Errorf("%w: install the version that its peers have (`rookery peers` on one of them), then join again", ErrOlder)
-		}
-		unchanged := raftstore.Op{Key: formsKey, Kind: raftstore.Check}
-		if forms != nil {
-			unchanged.If = forms.ModRevision
-		}
-		txn = raftstore.Txn{{Key: PeersPrefix + p.Name}, unchanged,
+		txn = raftstore.Txn{{Key: PeersPrefix + p.Name},
 			{Key: subnetKey(cidr), Kind: raftstore.Put, Value: []byte(p.Name)},
 			{Key: removedPrefix + p.Fingerprint, Kind: raftstore.Check}}
 	}

@@ -1,4 +1,7 @@
-// Package configs has the files that a peer is installed with.
+// Package configs has the files that a peer is installed with: the systemd unit, its drop-ins and the default
+// configuration. configs/packages builds the packages, and configs/samples has the application of `make up`.
+//
+// Start with rookery.yaml and rookery.service.
 package configs
 
 import (

@@ -102,7 +102,7 @@ func (c *clients) follow(peers []overlay.Peer) clienttunnel.Tunnel {
 	var masqueraded []overlay.Peer
 	c.paths = nil
 	for _, p := range peers {
-		tunnels, broken := p.TunnelsClients && len(p.PodCIDRs) == len(t.Self), false
+		tunnels, broken := len(p.PodCIDRs) == len(t.Self), false
 		for _, pods := range p.PodCIDRs {
 			if !tunnels {
 				c.note(pods, false)

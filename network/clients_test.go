@@ -117,11 +117,6 @@ func TestPublishedPortsKeepTheClientsAddress(t *testing.T) {
 			soon(t, "a peer", func() map[string]int { return entry.dial("tcp", on(entry.at(a.addr), 80), 1) }, refused)
 			v.isSeenBy(t, a, v.at)
 			l.policies()
-
-			t.Log("towards the previous version")
-			home.previous = true
-			l.peers()
-			v.isSeenBy(t, a, entry.own)
 		})
 	}
 }

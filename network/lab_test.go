@@ -54,8 +54,8 @@ type machine struct {
 	backend string
 	dnsPort uint16 // of its configuration
 
-	port     uint16 // of WireGuard; 0: the default
-	previous bool   // the others take it for a peer of the previous version
+	port       uint16 // of WireGuard; 0: the default
+	daemonless bool   // the others take its daemon for stopped
 
 	started time.Time // the daemon
 	cmd     *exec.Cmd
@@ -326,8 +326,8 @@ func (l *lab) peers(dead ...string) {
 
 // peer is the machine as the others know it.
 func (m *machine) peer(alive bool) overlay.Peer {
-	return overlay.Peer{Name: m.name, Endpoint: m.addr, Other: m.other, PodCIDRs: m.cidrs(), WireGuardKey: overlay.Key(m.key.PublicKey()), Started: m.started, Alive: alive, Mirrors: true,
-		TunnelsClients: !m.previous, AnswersDNS: !m.previous, Port: m.port}
+	return overlay.Peer{Name: m.name, Endpoint: m.addr, Other: m.other, PodCIDRs: m.cidrs(), WireGuardKey: overlay.Key(m.key.PublicKey()), Started: m.started, Alive: alive,
+		AnswersDNS: !m.daemonless, Port: m.port}
 }
 
 // put hands objects to every running daemon, as an informer would, and waits until each has written the rules of

@@ -1,19 +1,3 @@
-// Package network moves packets: it gives each pod of this peer its interface and
-// address, carries packets between peers, and (in network/services) balances
-// Services.
-//
-// Pods are routed, not bridged: each hangs on its own veth with a /32, so that
-// every packet passes the machine's own IP layer, where a Service's addresses
-// are translated forth and back, and where a packet with somebody else's source
-// address is dropped. See docs/design/packets.md.
-//
-// It leaves to others who the peers are and which of them live (cluster), when
-// a pod begins and ends (node) and names (dnsserver). package peer composes it:
-// [Network.Run] for the life of the daemon, [Network.SetPeers] whenever
-// membership changes; node calls [Network.Attach] and [Network.Detach].
-//
-// State in the kernel outlives the daemon, and the next start adopts it.
-// Everything happens in the network namespace of the process.
 package network
 
 import (

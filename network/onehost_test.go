@@ -178,14 +178,14 @@ func TestNoClientOfAListenerPassesTheFirewallUnjudged(t *testing.T) {
 	answers(8123, served)
 
 	t.Log("without the tunnel, only published ports are masqueraded")
-	home.previous = true
+	home.run("sh", "-ec", "ip link del rookery-pub; ip link add other type vxlan id 290 dstport 290")
 	l.peers()
 	answers(80, func(site string) string { return "a " + entry.own(site) })
 	answers(8123, func(string) string { return refused })
 	for _, site := range sites {
 		outside.getsNoAnswer(t, site, entry)
 	}
-	home.previous = false
+	home.run("ip", "link", "del", "other")
 	l.peers()
 	answers(8123, served)
 

@@ -164,7 +164,7 @@ func (p *Prober) follow(f Family) {
 			if peer.Hidden {
 				peer.Endpoint = netip.Addr{}
 			}
-			if peer.Alive && peer.Mirrors {
+			if peer.Alive {
 				add(peer.Name, probeAddress(peer.PodCIDRs[0]), peer.Endpoint)
 			}
 		}

@@ -14,8 +14,8 @@ import (
 func TestOtherPeersStandInForDNS(t *testing.T) {
 	everywhere(t, 3, func(t *testing.T, lab *lab) {
 		l := &policed{lab: lab, t: t}
-		h1, h2, old := l.hosts[0], l.hosts[1], l.hosts[2]
-		h1.dnsPort, h2.dnsPort, old.previous = 61053, 61060, true
+		h1, h2, stopped := l.hosts[0], l.hosts[1], l.hosts[2]
+		h1.dnsPort, h2.dnsPort, stopped.daemonless = 61053, 61060, true
 		for _, m := range l.hosts {
 			m.run("sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter")
 			m.up()

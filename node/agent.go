@@ -1,11 +1,3 @@
-// Package node is the agent of a peer: it does a kubelet's work for the pods bound
-// to it. It keeps the peer's Node object, turns pods into sandboxes and containers
-// through package runtime, mounts their volumes, probes them, reports their status
-// and serves logs, exec, attach and port forwarding.
-//
-// It talks to the API only through client-go. Packets are left to the Network that
-// it is given, liveness of peers to gossip: no heartbeat is ever written. Decisions
-// are in node/plan, pure; here they are carried out. cmd composes it.
 package node
 
 import (

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -139,4 +140,12 @@ func TestAFailoverStartsNoOlderImage(t *testing.T) {
 			})
 		})
 	}
+}
+
+func (alone) Find(context.Context, images.Wanted) (images.Found, error) {
+	return images.Found{}, runtime.ErrNotFound
+}
+
+func (alone) HasPlatform(context.Context, string, *runtime.RegistryAuth) (bool, error) {
+	return false, errors.ErrUnsupported
 }

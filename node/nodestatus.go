@@ -13,18 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/placement"
 	"github.com/rundigitalplatform/rookery/runtime"
-	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/operation"
 )
-
-// SourcesFeature is declared by the Node of a peer that follows Sources while it leads.
-const SourcesFeature = "RookerySources"
-
-// BackupsFeature is declared by the Node of a peer that follows the site's backup schedule while it leads.
-const BackupsFeature = "RookeryBackups"
-
-// DrainsFeature is declared by the Node of a peer that carries out the console's drains while it leads.
-const DrainsFeature = "RookeryDrains"
 
 const arch = goruntime.GOARCH
 
@@ -55,11 +44,12 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 		s.NodeInfo.ContainerRuntimeVersion = info.Name + "://" + info.Version
 	}
 	// What the API or the scheduler would keep from a node that does not say that it can.
-	s.DeclaredFeatures = []string{ // sorted
-		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits",
-		BackupsFeature, DrainsFeature, podoptions.GuestsFeature, operation.Feature, podoptions.OrdersFeature, placement.OptionsFeature,
-		placement.PressureFeature, podoptions.SecretsFeature, SourcesFeature, volume.SynchronousFeature,
-	}
+	s.DeclaredFeatures = slices.Sorted(slices.Values([]string{
+		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits", podoptions.SecretsFeature,
+		// Only 0.5.0 reads these.
+		"RookeryBackups", "RookeryDrains", "RookeryNetworkOf", "RookeryOperations", "RookeryOrders", "RookeryPodOptions",
+		"RookeryPodsUnderPressure", "RookerySources", "RookerySynchronousVolumes",
+	}))
 	unfit := r.cfg.unfit()
 	if unfit != "" && hasCondition(s, v1.NodeReady, v1.ConditionUnknown) {
 		return // the leader has said it

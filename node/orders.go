@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -49,22 +48,11 @@ func (w *worker) parked() bool {
 	return w.view.known && w.view.sandbox == nil && w.busy[""] == nil && plan.Parked(w.pod, w.memory)
 }
 
-// controls is the runtime, if it can pause and signal.
-func (a *Agent) controls() (runtime.Controls, error) {
-	if controls, has := a.cfg.Runtime.(runtime.Controls); has {
-		return controls, nil
-	}
-	return nil, errors.New("the container runtime cannot pause or signal a container")
-}
-
 // freeze pauses a container, or lets it go on. After a failure it delays the next try.
 func (w *worker) freeze(ctx context.Context, name, id string, paused bool) {
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	controls, err := w.a.controls()
-	if err == nil {
-		err = controls.PauseContainer(call, id, paused)
-	}
+	err := w.a.cfg.Runtime.PauseContainer(call, id, paused)
 	w.mu.Lock()
 	w.container(id).thawed = time.Now()
 	w.mu.Unlock()
@@ -100,10 +88,6 @@ func (a *Agent) signals(mux *http.ServeMux) {
 }
 
 func (w *worker) signal(ctx context.Context, name string, signal syscall.Signal) error {
-	controls, err := w.a.controls()
-	if err != nil {
-		return err
-	}
 	w.mu.Lock()
 	actual := plan.Newest(w.view.sandbox, name)
 	runs := actual != nil && actual.State == runtime.Running
@@ -116,7 +100,7 @@ func (w *worker) signal(ctx context.Context, name string, signal syscall.Signal)
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return controls.SignalContainer(ctx, actual.ID, signal)
+	return w.a.cfg.Runtime.SignalContainer(ctx, actual.ID, signal)
 }
 
 // stopsBy tells whether a user means a container to end by a signal. As in Docker, any does if it has no stop signal.

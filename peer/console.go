@@ -5,7 +5,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
-	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/power/switchoff"
 	"github.com/rundigitalplatform/rookery/peer/routes/access"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
@@ -38,7 +37,7 @@ func consoleRoutes(p *Peer, own *adminapi.Server, off switchoff.Site) http.Handl
 	p.volumes.Mounts.Register(mux, mounts.Access{Allowed: as.Allowed, IsAdmin: access.IsAdmin})
 
 	// Machines, Sources and alerts.
-	consoleapi.NewMaintenance(as, own.Volumes.List, leaderWithout(p, node.DrainsFeature)).Register(mux)
+	consoleapi.NewMaintenance(as, own.Volumes.List).Register(mux)
 	off.Register(mux)
 	consoleapi.RegisterSources(mux, as)
 

@@ -28,7 +28,8 @@ type inProcessAPI interface {
 	ServeAudited(http.ResponseWriter, *http.Request, user.Info, http.Handler)
 }
 
-// dockerServer keeps nothing of the cluster between requests.
+// dockerServer serves Docker's API: on the API port as the user who asks, and on a socket as root of this machine. Both
+// are audited. It keeps nothing of the cluster between requests.
 type dockerServer struct {
 	api    inProcessAPI
 	engine *dockerapi.Engine

@@ -25,7 +25,7 @@ import (
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
-// ground is the ground floor, through which all other parts speak. [New] makes it.
+// ground has the base parts, through which all others reach the cluster. [New] makes it.
 type ground struct {
 	port     *cluster.Port
 	lanCA    *lanca.Keeper // has the console's certificate on the port

@@ -34,7 +34,7 @@ func (p *Peer) lead(ctx context.Context) error {
 	var work sync.WaitGroup
 	keep := func(name string, run func(context.Context) error) { work.Go(func() { tend(ctx, log, name, run) }) }
 
-	// These need only the ground floor, so they run while this peer still starts.
+	// These need only the base parts, so they run while this peer still starts.
 	work.Go(func() { p.leases.Inquire(ctx, grants, began) }) // when earlier leaders may last have granted a lease
 	keep("awaited peers", p.blackout.Lead)
 	keep("restarts", lease.Restarts{Store: p.store}.Expire)

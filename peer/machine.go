@@ -122,6 +122,7 @@ type PodNetwork interface {
 	node.Network
 	Addresses() map[string][]netip.Addr
 	PodAt(netip.Addr) string
+	Unplug(uid string) error
 	RouteResolver(uid string, pid int) (netip.Addr, error)
 	DialFrom(ctx context.Context, uid, network string, to netip.AddrPort) (net.Conn, error)
 
@@ -145,19 +146,6 @@ type PodNetwork interface {
 	StandInsErr() error
 }
 
-// unplugger is a [PodNetwork] that can take a pod's interface away, as that of Linux can.
-type unplugger interface{ Unplug(uid string) error }
-
-var _ unplugger = (*network.Network)(nil)
-
-// unplugOf is [node.Config.Unplug].
-func unplugOf(n PodNetwork) func(uid string) error {
-	if u, can := n.(unplugger); can {
-		return u.Unplug
-	}
-	return nil
-}
-
 // Prober finds where the pod network is broken. [network.Prober] has the contracts.
 type Prober interface {
 	Run(context.Context) error
@@ -168,7 +156,6 @@ type Prober interface {
 // Freezer stops the pods and the folders of a peer that is cut off, also when its daemon is dead. [fence.System] is one.
 type Freezer interface {
 	fence.Machine
-	fence.Pauser
 	fence.Isolator
 	FolderPause() (fence.FolderPause, error)
 }

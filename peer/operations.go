@@ -7,24 +7,21 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/backup/schedule"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/peer/routes/storage"
-	"github.com/rundigitalplatform/rookery/volume/operation"
 	"github.com/rundigitalplatform/rookery/volume/operation/runner"
 )
 
 // operations are the site's stored operations, as this peer accepts and runs them.
 type operations struct {
 	runner.Runner
-	routes    *storage.Server
-	alive     func(peer string) bool
-	oldLeader func() string
+	routes *storage.Server
+	alive  func(peer string) bool
 }
 
 func newOperations(ctx context.Context, p *Peer) operations {
 	self, api := p.id.Name(), configFor(p.api, "operations")
 	o := operations{
-		Runner:    runner.Runner{Store: p.locks, Log: p.log.With("component", "operations")},
-		alive:     func(peer string) bool { return peer == self || slices.Contains(p.roster.Living(), peer) },
-		oldLeader: leaderWithout(p, operation.Feature),
+		Runner: runner.Runner{Store: p.locks, Log: p.log.With("component", "operations")},
+		alive:  func(peer string) bool { return peer == self || slices.Contains(p.roster.Living(), peer) },
 	}
 	o.routes = storage.New(ctx, storage.Config{
 		Self: self, Caller: caller.New(p.api), Volumes: p.volumes.Admin(), Files: p.volumes, Site: p.backupSite,
@@ -38,7 +35,3 @@ func newOperations(ctx context.Context, p *Peer) operations {
 }
 
 func (o operations) lead(ctx context.Context) error { return o.Lead(ctx, o.alive) }
-
-func (o operations) follow(ctx context.Context, self string) error {
-	return o.Follow(ctx, func() bool { old := o.oldLeader(); return old != "" && old != self })
-}

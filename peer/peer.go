@@ -1,11 +1,3 @@
-// Package peer puts the rooms together into one running peer: this is the only place, beside the program, that knows
-// them all. It only wires; each feature is a type in or below its own room, or below this one.
-//
-// A peer is made in three steps, each of which needs the one before: [New] makes the ground floor and what speaks for
-// the cluster; the machine's parts follow once this peer's record has its share of the pod network; the services, the
-// status and the HTTP front once that network is up. run.go has the order in which they start and stop, and lead.go
-// what the leader runs for a term. machine.go is the seam through which the parts reach sockets, containers, disks,
-// mounts and packet rules.
 package peer
 
 import (
@@ -42,7 +34,7 @@ type Peer struct {
 	stopIngress, stopLease func()
 }
 
-// New composes the ground floor and the API; it opens the peer port. What needs this
+// New composes the base parts and the API; it opens the peer port. What needs this
 // peer's share of the pod network is made by [Peer.Run], which waits for it.
 func New(cfg Config) (*Peer, error) {
 	p := &Peer{cfg: cfg, machine: cfg.Machine, id: cfg.Identity, log: cfg.Log, started: time.Now()}

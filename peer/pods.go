@@ -133,7 +133,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	resticDir := filepath.Join(cfg.DataDir, "restic")
 	p.backupSite = backups.New(backups.Config{
 		Self: self.Name, Own: cfg.Backups, Store: p.store, Keys: p.keys, Roster: p.roster, Do: p.remote.Do,
-		ResticDir: resticDir, DataDir: cfg.DataDir, OldLeader: leaderWithout(p, node.BackupsFeature),
+		ResticDir: resticDir, DataDir: cfg.DataDir,
 		Pools:     func() map[string]string { return p.volumes.PoolDirs() }, // which are made next
 		Suspended: p.rehearsal.Refusal("makes no backups"),
 	})
@@ -179,7 +179,6 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		EachOnce: func(each func(*corev1.Pod, *runtime.Sandbox, bool)) bool { return p.agent.EachOnce(each) },
 		Client:   p.volumes.Client.CoreV1(),
 		Folders:  boundFolders(p),
-		Unfenced: p.leases.Unfenced,
 		Silence: func() time.Duration {
 			if !p.leases.Replaceable() {
 				return 0
@@ -242,7 +241,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		Client: p.client, Informers: p.api.Informers(), Secrets: p.keys, PullSecrets: pullSecrets, DataDir: cfg.DataDir,
 		Runtime: p.machine.Runtime, Sources: p.images, Storage: cfg.Storage, Images: pods.Images, Crashed: p.history.Crashed,
 		Volumes: p.volumes.Files, ClaimsChanged: p.volumes.Copier.Changed, Once: p.holder, Paused: p.holder.PodPaused,
-		Network: p.network, RouteResolver: p.network.RouteResolver, Unplug: unplugOf(p.network),
+		Network: p.network, RouteResolver: p.network.RouteResolver, Unplug: p.network.Unplug,
 		ClusterDNS: settings.DNS, ClusterDomain: settings.Domain,
 		PodCIDRs: settings.PeerCIDRs(self.PodCIDR), Port: cfg.Ports.ofNode(), Version: cfg.KubernetesVersion,
 		Labels: pods.Labels, MaxPods: pods.Max, Resources: pods.Resources, Host: spec.ThisHost(pods.UnsafeSysctls),

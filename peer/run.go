@@ -15,7 +15,7 @@ import (
 // It may be called once.
 //
 // It stops in three steps: the pods and volumes are made safe and the ingress drains while everything else still runs;
-// then the upper floors end, all at once; the fencing lease and the ground floor end last.
+// then the upper parts end, all at once; the fencing lease and the base parts end last.
 func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 	if err := p.members.CheckClone(ctx); err != nil {
 		return err
@@ -23,7 +23,7 @@ func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 	groundCtx, endGround := context.WithCancel(context.WithoutCancel(ctx))
 	defer endGround()
 	lower := newGroup(groundCtx)
-	// The ground floor starts first: all other parts speak through it.
+	// The base parts start first: all other parts speak through them.
 	lower.start("peer port", p.port.Run)
 	lower.start("gossip", p.members.Run)
 	lower.start("kept connections", p.keepers.Run) // to peers that cannot dial this one
@@ -39,7 +39,7 @@ func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 	go func() {
 		defer endUpper()
 		select {
-		case <-lower.ctx.Done(): // without a ground floor nothing stands
+		case <-lower.ctx.Done(): // nothing works without the base parts
 		case <-ctx.Done():
 			if p.serving.Load() {
 				p.monitor.Farewell(upper.ctx) // so that the others raise no alert
@@ -67,12 +67,14 @@ func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 	return errors.Join(err, lower.Wait())
 }
 
-// runUpper makes and starts all above the ground floor. Parts between two waits start side by side.
+// runUpper makes and starts all above the base parts. Parts between two waits start side by side.
 func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 	if !g.await(p.store.Started()) {
 		return nil
 	}
-
+	if err := refuseOldPeers(g.ctx, p); err != nil {
+		return err
+	}
 	if err := p.blackout.Start(); err != nil {
 		return err
 	}
@@ -100,7 +102,7 @@ func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 		}
 	}
 
-	// The lease of the daemon before is running out. It is renewed for as long as the upper floors take to end.
+	// The lease of the daemon before is running out. It is renewed for as long as the upper parts take to end.
 	p.stopLease = lower.startStoppable("leases", p.holder.Run)
 
 	// Pods need their network, and the API's first clients are on this machine.
@@ -156,7 +158,7 @@ func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 	p.serving.Store(true)
 	g.start("return after an outage", func(ctx context.Context) error { return reportReturn(ctx, p) })
 	p.live.Wake() // it may hold the site's address now
-	g.start("operations", func(ctx context.Context) error { return p.operations.follow(ctx, p.id.Name()) })
+	g.start("operations", p.operations.Follow)
 
 	// Problems are judged by the informers, which are complete only now.
 	g.start("problems", p.monitor.Run)

@@ -44,7 +44,7 @@ type shared struct {
 	sources     *supervise.Supervisor
 }
 
-// valueProblem asks the rooms that parse the values of annotations.
+// valueProblem asks the packages that parse the values of annotations.
 func valueProblem(key, value string) error {
 	return errors.Join(volume.CheckAnnotation(key, value), imageupdate.CheckAnnotation(key, value),
 		controller.CheckAnnotation(key, value))
@@ -123,8 +123,7 @@ func (p *Peer) composeShared() error {
 	p.authorities.OnChange(p.api.RenewFrontProxy)
 	p.leases = lease.NewBroker(lease.BrokerConfig{
 		Self: p.id.Name(), Raft: p.store, Remote: p.remote, Contacts: p.contacts, Restarts: &lease.Restarts{Store: p.store},
-		Ready: p.api.Ready, Nodes: p.api.Informers().Core().V1().Nodes().Lister(),
-		IsPeer: func(name string) bool { _, known := p.members.Member(name); return known },
+		Ready: p.api.Ready,
 	})
 	client, err := corev1client.NewForConfig(configFor(p.api, "ingress"))
 	if err != nil {

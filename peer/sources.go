@@ -5,17 +5,13 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"k8s.io/apiserver/pkg/authentication/user"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
-	"github.com/rundigitalplatform/rookery/admin/status"
-	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/apps/delivery/errand"
 	"github.com/rundigitalplatform/rookery/apps/delivery/supervise"
-	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/routes/caller"
 	"github.com/rundigitalplatform/rookery/peer/routes/errands"
 )
@@ -49,29 +45,4 @@ func newErrands(p *Peer, as *caller.Caller) *errands.Routes {
 			return p.id.Kubeconfig(server, name, []string{user.SystemPrivilegedGroup}, ttl)
 		},
 	})
-}
-
-// unfollowedSources is asked on every peer, since the leader that it is about knows nothing of Sources.
-func unfollowedSources(p *Peer) func() []adminwire.Problem {
-	tooOld := leaderWithout(p, node.SourcesFeature)
-	return func() []adminwire.Problem {
-		leader := tooOld()
-		if leader == "" {
-			return nil
-		}
-		sources, _ := p.sources.Sources() // the leader reports what cannot be read
-		return status.Unfollowed(leader, len(sources))
-	}
-}
-
-// leaderWithout returns a function that names the leader if its Node does not declare a feature, and else returns "".
-func leaderWithout(p *Peer, feature string) func() string {
-	nodes := p.api.Informers().Core().V1().Nodes().Lister()
-	return func() string {
-		leader, err := nodes.Get(p.store.Leader())
-		if err != nil || slices.Contains(leader.Status.DeclaredFeatures, feature) {
-			return ""
-		}
-		return leader.Name
-	}
 }

@@ -153,7 +153,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 			Masqueraded: p.network.Masqueraded, PublishedOn: p.balancer.PublishedOn, ListeningOn: p.hosts.ListeningOn,
 		},
 		More: []func() []adminwire.Problem{
-			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
+			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, p.folders.Problems,
 			unsavedData(p), p.backupSite.Problems, p.deviceProblems, p.signerProblems, shareProblems(p),
 			p.volumes.Binder.Problems, p.backupSite.PlaceProblems, siteProblems, settingsProblems(p),
 			pausedFolders(p), p.hosts.Problems, lanProblems(p),

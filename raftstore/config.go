@@ -77,11 +77,6 @@ type Config struct {
 	// Get, List and Watch have in their place says nothing. A peer that only votes needs little memory so. nil: all.
 	Read []string
 
-	// Forget is never called.
-	//
-	// Deprecated: the kernel evicts the pages of the mapped log by itself when it needs the memory.
-	Forget func()
-
 	// HeartbeatTimeout is how long a follower does without the leader until it
 	// wants an election; Raft takes a random time from one to two of it. Default
 	// 1.2 s: gossip tells of no death sooner, and it is 400 ms more than an idle

@@ -24,12 +24,9 @@ func (r *Replicated) Export(w io.Writer) (revision int64, err error) {
 // Import makes what [Replicated.Export] wrote the state of a new cluster, whose first and only voter is cfg.Name. change
 // returns each key as it is to be, nil for none. It fails if cfg.Dir has a state already; what it leaves after another error
 // has to be deleted. Of cfg, only Name, Dir and Logger are used.
-func Import(cfg Config, from io.Reader, change func(*KV) (*KV, error)) error {
-	return ImportWith(cfg, from, change)
-}
-
-// ImportWith is [Import], and then writes more keys, with a new revision. It owns them from then on.
-func ImportWith(cfg Config, from io.Reader, change func(*KV) (*KV, error), more ...*KV) (err error) {
+//
+// It then writes the keys in more, with a new revision, and owns them from then on.
+func Import(cfg Config, from io.Reader, change func(*KV) (*KV, error), more ...*KV) (err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -9,6 +9,8 @@
 // another peer: package peer hands it a [Transport]. It is called by apiserver
 // (every API object is a key), by cluster (peer records, tokens) and by
 // package peer.
+//
+// Start with [Store].
 package raftstore
 
 import (

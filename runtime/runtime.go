@@ -8,6 +8,8 @@
 // The package knows nothing of the Kubernetes API: package node translates a
 // pod spec into these types. Packet handling is not here either: a sandbox has
 // an empty network namespace (or the host's), and package network wires it.
+//
+// Start with [Runtime].
 package runtime
 
 import (
@@ -15,6 +17,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"syscall"
 	"time"
 )
 
@@ -75,6 +78,12 @@ type Runtime interface {
 	// StopContainer sends the stop signal and kills the container after grace. It
 	// returns when the container is not running any more. Idempotent.
 	StopContainer(ctx context.Context, id string, grace time.Duration) error
+	// SignalContainer sends a signal to the container's first process. It is an error if the container does not
+	// run, as for PauseContainer.
+	SignalContainer(ctx context.Context, id string, signal syscall.Signal) error
+	// PauseContainer freezes all processes of the container, or thaws them. It leaves the freezer of the sandbox as it
+	// is, and the other way round. A paused container is [Running], and has to be thawed before it is stopped. Idempotent.
+	PauseContainer(ctx context.Context, id string, paused bool) error
 	// UpdateContainer gives a running container other resources, all of them; one that
 	// is 0 is unbounded from then on.
 	UpdateContainer(ctx context.Context, id string, r Resources) error
@@ -249,7 +258,7 @@ type Container struct {
 	Labels         map[string]string
 	Image, ImageID string
 	State          State
-	Paused         bool // see [Controls]
+	Paused         bool // see [Runtime.PauseContainer]
 	PID            int
 	Created        time.Time
 	Started        time.Time // zero if never

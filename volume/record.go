@@ -2,7 +2,6 @@ package volume
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,20 +149,4 @@ func SortRecords(all []lifecycle.Record) []lifecycle.Record {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(ending(a), ending(b)), cmp.Compare(a.Claim, b.Claim))
 	})
 	return slices.CompactFunc(all, func(a, b lifecycle.Record) bool { return a.Name == b.Name })
-}
-
-// NewestHeads is the report of a peer that has no heads and only lists its snapshots: the newest one counts.
-func NewestHeads(ctx context.Context, peer string, names []string,
-	list func(ctx context.Context, peer, name string) ([]Snapshot, error)) (lifecycle.Report, error) {
-	report := lifecycle.Report{Heads: map[string]lifecycle.Position{}, Legacy: true}
-	for _, name := range names {
-		all, err := list(ctx, peer, name)
-		if err != nil {
-			return report, err
-		}
-		if len(all) > 0 {
-			report.Heads[name] = lifecycle.Position{Snapshot: all[len(all)-1].ID}
-		}
-	}
-	return report, nil
 }

@@ -3,8 +3,6 @@ package volume
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
-	"strings"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -17,8 +15,6 @@ const (
 	SynchronousAnnotation = "rookery.io/synchronous"
 	// SynchronousClass is the StorageClass of replicated volumes that are synchronous.
 	SynchronousClass = "synchronous"
-	// SynchronousFeature is declared by the Node of a peer that has synchronous volumes.
-	SynchronousFeature = "RookerySynchronousVolumes"
 
 	synchronousParameter = "synchronous"
 )
@@ -32,21 +28,6 @@ func ParseSynchrony(text string) (lifecycle.Synchrony, error) {
 		return "", nil
 	}
 	return "", fmt.Errorf("write %s, %s or false", lifecycle.Synchronous, lifecycle.Strict)
-}
-
-// CheckSynchronous is an error that names the nodes whose version has no synchronous volumes; nil: there are none.
-func CheckSynchronous(nodes map[string]*v1.Node) error {
-	var old []string
-	for name, node := range nodes {
-		if !slices.Contains(node.Status.DeclaredFeatures, SynchronousFeature) {
-			old = append(old, name)
-		}
-	}
-	if len(old) == 0 {
-		return nil
-	}
-	slices.Sort(old)
-	return fmt.Errorf("the version of %s has no synchronous volumes: upgrade every peer first (`rookery upgrade`)", strings.Join(old, ", "))
 }
 
 // synchronyOf is what a claim or the class of its volume asks for. The volume keeps what it has while that is not known:
@@ -69,8 +50,7 @@ func synchronyOf(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim, has l
 	return has
 }
 
-// storedState is a [StateAnnotation]. The copies of a synchronous volume that are in sync stand under a key that earlier
-// versions do not know, so these promote none by themselves: they would not replay its journal.
+// storedState is a [StateAnnotation]. The copies of a synchronous volume that are in sync are stored under their own key.
 type storedState struct {
 	lifecycle.State
 	Promotable []string `json:"promotable,omitempty"`

@@ -10,7 +10,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
-func TestAnEarlierVersionSeesNoSynchronousCopyInSync(t *testing.T) {
+func TestSynchronousCopiesAreStoredUnderTheirOwnKey(t *testing.T) {
 	claim := &v1.PersistentVolumeClaim{}
 	pv, err := Provision(claim, Classes()[2], "h1", nil)
 	if err != nil {
@@ -27,6 +27,6 @@ func TestAnEarlierVersionSeesNoSynchronousCopyInSync(t *testing.T) {
 	}
 	var earlier struct{ InSync []string }
 	if err := json.Unmarshal([]byte(pv.Annotations[StateAnnotation]), &earlier); err != nil || len(earlier.InSync) > 0 {
-		t.Errorf("an earlier version reads %v, %v", earlier, err)
+		t.Errorf("inSync has %v, %v", earlier, err)
 	}
 }

@@ -1,10 +1,3 @@
-// Package volume is the lasting data of pods: what a PersistentVolume of ours is, and a [Store]
-// that keeps the files of volumes on this machine.
-//
-// The leader makes a PersistentVolume for a claim ([Provision]). The peer that it belongs to
-// ([Home]) keeps its files (packages keeper and copies), and mounts them into pods (package node/mounts).
-// What happens to a volume is decided by package lifecycle, from its [RecordOf]: also why one waits, see
-// [lifecycle.Risks]. [Await] is only for a restored volume whose files are still to come from a backup.
 package volume
 
 import (

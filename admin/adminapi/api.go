@@ -50,7 +50,7 @@ type PeerInfo struct {
 	Self      bool          `json:"self,omitempty"`
 	Witness   bool          `json:"witness,omitempty"`  // it only votes
 	DiskFull  bool          `json:"diskFull,omitempty"` // nearly: it leads and votes only if no other can
-	Outdated  bool          `json:"outdated,omitempty"` // its program is older than the form of what is stored
+	Outdated  bool          `json:"outdated,omitempty"` // its version is too old to work beside this one
 	// Fault is what it cannot do, or could not when it was last heard. Fitness is what follows from that while it lives.
 	Fault   fitness.Fault   `json:"fault,omitzero"`
 	Fitness fitness.Verdict `json:"fitness,omitempty"`
@@ -96,8 +96,7 @@ type Status struct {
 	// Problems are for a human: what is wrong and what to do, the gravest first. Remarks are worth knowing, and not wrong.
 	Problems []adminwire.Problem `json:"problems,omitempty"`
 	Remarks  []adminwire.Problem `json:"remarks,omitempty"`
-	// Survival is zero in the status of an earlier version.
-	Survival Survival `json:"survival,omitzero"`
+	Survival Survival            `json:"survival,omitzero"`
 	// Addresses are the site's; empty: it has none.
 	Addresses []SiteAddress `json:"addresses,omitempty"`
 	// Rehearsal is nil unless this cluster is a copy of the site.

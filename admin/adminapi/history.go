@@ -211,27 +211,8 @@ func (s *Server) askPeer(ctx context.Context, p PeerInfo, path string, into any)
 	if err != nil {
 		return err
 	}
-	answered := &lastStatus{RoundTripper: c.HTTP.Transport}
-	c.HTTP.Transport = answered
-	switch err = c.Get(ctx, path, into); {
-	case answered.code == http.StatusNotFound:
-		return fmt.Errorf("its version, %s, does not keep this; `rookery upgrade` installs a newer one", p.Version)
-	case errors.Is(err, context.DeadlineExceeded):
+	if err = c.Get(ctx, path, into); errors.Is(err, context.DeadlineExceeded) {
 		return errors.New("it did not answer in time")
 	}
 	return err
-}
-
-// lastStatus notes the status code of the last answer.
-type lastStatus struct {
-	http.RoundTripper
-	code int
-}
-
-func (l *lastStatus) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := l.RoundTripper.RoundTrip(r)
-	if err == nil {
-		l.code = resp.StatusCode
-	}
-	return resp, err
 }

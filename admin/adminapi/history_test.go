@@ -12,9 +12,9 @@ import (
 )
 
 func TestCrashesComeFromAllPeersAndSilentOnesAreNamed(t *testing.T) {
-	peers := []PeerInfo{{Name: "a", Self: true}, {Name: "b"}, {Name: "dead", State: Dead}, {Name: "old", Version: "0.2.0"}, {Name: "w", Witness: true}}
+	peers := []PeerInfo{{Name: "a", Self: true}, {Name: "b"}, {Name: "dead", State: Dead}, {Name: "broken"}, {Name: "w", Witness: true}}
 	urls := map[string]string{}
-	for i, name := range []string{"a", "b", "old"} {
+	for i, name := range []string{"a", "b", "broken"} {
 		handler := (&Server{
 			Log: slog.New(slog.DiscardHandler), Peers: func() []PeerInfo { return peers },
 			History: History{Crashes: func(q CrashQuery) []Crash { return []Crash{{ID: name + q.Name, Time: time.Unix(int64(i), 0)}} }},
@@ -23,7 +23,7 @@ func TestCrashesComeFromAllPeersAndSilentOnesAreNamed(t *testing.T) {
 				return u, http.DefaultTransport, err
 			},
 		}).Handler()
-		if name == "old" {
+		if name == "broken" {
 			handler = http.NotFoundHandler()
 		}
 		server := httptest.NewServer(handler)
@@ -33,7 +33,7 @@ func TestCrashesComeFromAllPeersAndSilentOnesAreNamed(t *testing.T) {
 	c := &Client{Base: urls["a"], HTTP: http.DefaultClient}
 	all, err := c.Crashes(t.Context(), CrashQuery{Name: "/x"})
 	if err != nil || len(all.Items) != 2 || all.Items[0].ID != "b/x" ||
-		!strings.HasPrefix(fmt.Sprint(all.Missing), "[{dead it is away (dead)} {old its version, 0.2.0, does not keep this") || len(all.Missing) != 2 {
+		!strings.HasSuffix(fmt.Sprint(all.Missing), "not found} {dead it is away (dead)}]") || len(all.Missing) != 2 {
 		t.Errorf("%+v, %v", all, err)
 	}
 	for path, want := range map[string]string{

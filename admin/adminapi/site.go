@@ -15,10 +15,6 @@ import (
 type Site interface {
 	Survey(ctx context.Context, peer string, q facts.Question) []facts.Peer
 	Pull(ctx context.Context, peer string, p facts.Pull) (facts.Image, error)
-}
-
-// imageRemover is a [Site] whose peers remove images on request.
-type imageRemover interface {
 	Remove(ctx context.Context, peer string, r facts.Removal) (facts.Removed, error)
 }
 
@@ -44,10 +40,8 @@ func (s *Server) handleSite(mux *http.ServeMux) {
 	})
 	mux.HandleFunc("POST "+facts.RemovePath, func(w http.ResponseWriter, r *http.Request) {
 		var removal facts.Removal
-		if remover, removes := s.Site.(imageRemover); !removes {
-			http.NotFound(w, r)
-		} else if s.decodeQuestion(w, r, &removal) {
-			removed, err := remover.Remove(r.Context(), r.URL.Query().Get("peer"), removal)
+		if s.decodeQuestion(w, r, &removal) {
+			removed, err := s.Site.Remove(r.Context(), r.URL.Query().Get("peer"), removal)
 			s.reply(w, removed, err)
 		}
 	})

@@ -113,7 +113,7 @@ func (c *Client) Samples(ctx context.Context, since, back time.Duration) (all []
 	return all, err
 }
 
-// Get reads the JSON at a path below [Prefix].
+// Get reads the JSON at a path below [adminwire.Prefix].
 func (c *Client) Get(ctx context.Context, path string, into any) error {
 	return c.call(ctx, http.MethodGet, path, into)
 }

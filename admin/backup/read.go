@@ -32,16 +32,7 @@ var ErrKey = errors.New("the backup is encrypted: give the key with --key-file")
 var ErrDamaged = errors.New("the backup is damaged")
 
 // Read reads the whole file, and fails unless it is whole.
-func Read(r io.Reader, key *Key) (*Backup, error) { return ReadVolumes(r, key, nil) }
-
-// ReadVolumes does the same, and calls each with a tar archive of the files of every volume that has some there. Reading one ends
-// with an error if it is damaged or not whole; each may leave it unread. An error of each is returned at once.
-func ReadVolumes(r io.Reader, key *Key, each func(v Volume, files io.Reader) error) (*Backup, error) {
-	return withState(Scan, r, key, each)
-}
-
-// ReadSalvaged is [Read] for a damaged file, as [Salvage] is for [Scan].
-func ReadSalvaged(r io.Reader, key *Key) (*Backup, error) { return withState(Salvage, r, key, nil) }
+func Read(r io.Reader, key *Key) (*Backup, error) { return withState(Scan, r, key, nil) }
 
 func withState(scan func(io.Reader, *Key, Visitor) (*Backup, error), r io.Reader, key *Key,
 	each func(Volume, io.Reader) error) (*Backup, error) {

@@ -10,17 +10,8 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/machines"
 )
 
-// Install unpacks the whole bundle at path into dir, and then installs on this machine what it lacks of the program and
-// the packages. It tells out each step. The images and manifests stay in dir. The caller is root.
-func Install(ctx context.Context, path, dir string, out io.Writer, meter machines.Meter) (Info, error) {
-	info, err := unpackFile(path, dir, meter)
-	if err != nil {
-		return info, err
-	}
-	return info, InstallUnpacked(ctx, info, dir, out)
-}
-
-// InstallUnpacked is the second half of [Install].
+// InstallUnpacked installs on this machine what it lacks of the program and the packages of the bundle in dir. It
+// reports each step to out. The caller is root.
 func InstallUnpacked(ctx context.Context, info Info, dir string, out io.Writer) error {
 	if info.Since != 0 {
 		return fmt.Errorf("the bundle leaves out what bundle %d has, so it is for `rookery bundle apply` at a running site: "+
@@ -51,14 +42,6 @@ func InstallUnpacked(ctx context.Context, info Info, dir string, out io.Writer) 
 		}
 	}
 	return nil
-}
-
-func unpackFile(path, dir string, meter machines.Meter) (info Info, err error) {
-	err = ReadFile(path, meter, func(r *Reader) error {
-		info = r.Info
-		return r.Unpack(dir)
-	})
-	return info, err
 }
 
 // ReadFile opens the bundle at path for read. Errors name the file. meter may be nil.

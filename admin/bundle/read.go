@@ -94,16 +94,6 @@ func unreadable(err error) error {
 	return fmt.Errorf("the bundle is damaged (%w): copy it again", err)
 }
 
-// Unpack writes the parts of a bundle into a directory. It fails unless the bundle is whole.
-func Unpack(from io.Reader, dir string) (Info, error) {
-	r, err := Open(from)
-	if err != nil {
-		return Info{}, err
-	}
-	defer r.Close()
-	return r.Info, r.Unpack(dir)
-}
-
 // Unpack writes the parts into a directory. It fails unless they are all there, and as the list says.
 func (r *Reader) Unpack(dir string) error {
 	if err := hasRoom(dir, r.Info.Parts); err != nil {

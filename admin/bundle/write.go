@@ -17,11 +17,6 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/machines"
 )
 
-// Write writes an unsigned bundle of these parts. It sets what of info follows from them.
-func Write(to io.Writer, info Info, parts []Part) error {
-	return writeSigned(to, info, parts, nil, nil)
-}
-
 // writeSigned is [Write]. key and meter may be nil.
 func writeSigned(to io.Writer, info Info, parts []Part, key *PrivateKey, meter machines.Meter) error {
 	info.Format, info.Parts = plainFormat, parts

@@ -43,7 +43,7 @@ type Config struct {
 	Read    func(context.Context) (Reading, error)
 	Volumes func() []Volume // whose files are on this peer
 	Log     *slog.Logger
-	// Neighbour names the peer whose samples this one copies; "": none. Fetch is [admin.Client.Samples].
+	// Neighbour names the peer whose samples this one copies; "": none. Fetch is [adminapi.Client.Samples].
 	Neighbour func() string
 	Fetch     func(ctx context.Context, peer string, since, back time.Duration) ([]adminapi.Track, error)
 }
@@ -151,7 +151,7 @@ func (r *Recorder) note(err error) {
 	}
 }
 
-// Tracks implements the Usage of [admin.History].
+// Tracks implements the Usage of [adminapi.History].
 func (r *Recorder) Tracks(ctx context.Context, q adminapi.UsageQuery, back time.Duration) []adminapi.Track {
 	asked := time.Now()
 	var now, capacities map[key]float32

@@ -22,7 +22,7 @@ func span(q adminapi.UsageQuery) (minutes, step int) {
 	return minutes, cmp.Or(up(q.Step), (minutes+mostValues-1)/mostValues)
 }
 
-// pack gives values the form of an [admin.Track].
+// pack gives values the form of an [adminapi.Track].
 func pack(values []float32) (skip int, packed []byte) {
 	for len(values) > 0 && isNone(values[len(values)-1]) {
 		values = values[:len(values)-1]
@@ -37,7 +37,7 @@ func pack(values []float32) (skip int, packed []byte) {
 	return skip, packed
 }
 
-// Sum implements [admin.UsageSum].
+// Sum implements [adminapi.UsageSum].
 type Sum struct {
 	minutes, step int
 	totals        map[key]*total

@@ -1,5 +1,5 @@
 // Package redact takes credentials out of text, settings and objects before they leave the site in a report. It blanks
-// the values that it was told of, and what looks like a credential. Packages admin/report and admin/report/diagnosis call it.
+// the values that it was told of, and what looks like a credential. Package admin/report calls it.
 package redact
 
 import (

@@ -21,7 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/node/tail"
 )
 
-// Daemon is this process.
+// Daemon describes this process for a report: its settings without credentials, its versions and the end of its log.
 type Daemon struct {
 	Version  string
 	Settings map[string]string // those that were set, by the name of their flag

@@ -8,10 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
-	"github.com/rundigitalplatform/rookery/node/placement"
 )
 
 // awaiting names a pod that waits for a Checkpoint, a dependency, or for its health check to pass for the first time;
@@ -99,20 +97,4 @@ func needsOfMachine(pod *corev1.Pod) (all []string) {
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
-}
-
-// outdatedPeers are those that live, and are too old for the pods with options that there are.
-func (c comparison) outdatedPeers() (all []adminwire.Problem) {
-	for _, node := range c.Nodes {
-		ignored := func(pod *corev1.Pod) bool { return placement.IgnoresOptions(pod, node) }
-		if c.Alive(node.Name) && slices.ContainsFunc(c.Pods, ignored) {
-			all = append(all, adminwire.Problem{
-				ID: adminwire.PeerID(node.Name, "options"),
-				What: "peer " + node.Name + " is too old for Compose projects and other pods with options: " +
-					"it gets none of them, and does not answer on their published ports",
-				Do: "install the version of the other peers on " + node.Name + " (`rookery peers` lists them)",
-			})
-		}
-	}
-	return all
 }

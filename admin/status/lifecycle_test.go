@@ -1,7 +1,6 @@
 package status
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -9,9 +8,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
-	"github.com/rundigitalplatform/rookery/node/placement"
 )
 
 func TestLifecycleOfDocker(t *testing.T) {
@@ -54,21 +51,5 @@ func TestLifecycleOfDocker(t *testing.T) {
 		if tt.what == "" || len(problems) != 1 || !strings.Contains(problems[0].What, tt.what) || !strings.Contains(problems[0].Do, tt.do) {
 			t.Errorf("%s: %+v", tt.name, problems)
 		}
-	}
-}
-
-func TestAPeerThatIsTooOldForOptions(t *testing.T) {
-	o := site()
-	for _, node := range o.Nodes {
-		node.Status.NodeInfo.KubeletVersion = "v1.37.2+rookery"
-	}
-	o.Nodes[0].Status.DeclaredFeatures = []string{placement.OptionsFeature}
-	if problems := o.Problems(); len(problems) > 0 {
-		t.Errorf("without pods that have options: %+v", problems)
-	}
-	o.Pods[0].Annotations = map[string]string{podoptions.Annotation: "{}"}
-	problems := o.Problems()
-	if !slices.ContainsFunc(problems, func(p adminwire.Problem) bool { return p.ID == "peer/b/options" }) {
-		t.Errorf("with one: %+v", problems)
 	}
 }

@@ -103,7 +103,7 @@ func (o Objects) Problems() []adminwire.Problem {
 	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(), c.publishedPorts(),
 		c.conditions(), c.sources(), c.unfinishedProjects(), c.orphanedFolders(), c.storage(), c.checkpoints(), c.undone(), c.undeleted(),
 		c.duplicateContainers(), c.danglingLinks(), c.lentClaims(), c.unsavedFolders(), c.remoteFolders(), c.webhooks(),
-		c.survival(sets), c.moves(sets), c.strategies(), c.heldUpdates(sets), c.unconfined(), c.outdatedPeers(),
+		c.survival(sets), c.moves(sets), c.strategies(), c.heldUpdates(sets), c.unconfined(),
 		c.unpluggedGuests(), c.addresses())
 }
 

@@ -84,8 +84,8 @@ func (f Facts) peers() (all []adminwire.Problem) {
 		if peer.Outdated {
 			all = append(all, adminwire.Problem{
 				ID: adminwire.PeerID(peer.Name, "version"),
-				What: fmt.Sprintf("peer %s was downgraded to rookery %s, which cannot read all of the cluster's data: "+
-					"its pods may miss their Secrets, and it may not start again", peer.Name, peer.Version),
+				What: fmt.Sprintf("peer %s has rookery %s, which is too old to work beside this version: its pods and volumes "+
+					"are not protected", peer.Name, peer.Version),
 				Do: fmt.Sprintf("install the version of the other peers on %s (`rookery peers` lists them)", peer.Name),
 			})
 		}

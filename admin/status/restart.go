@@ -10,11 +10,6 @@ import (
 
 // WhileRestarting rewords the volumes that seem to wait for a peer whose daemon only restarts. Their pods still serve,
 // and a failover would lose their writes.
-func WhileRestarting(found []adminwire.Problem, peers []adminapi.PeerInfo) {
-	Objects{}.WhileRestarting(found, peers)
-}
-
-// WhileRestarting is the function of that name, with the aliases of the claims.
 func (o Objects) WhileRestarting(found []adminwire.Problem, peers []adminapi.PeerInfo) {
 	for i, p := range found {
 		restarts := func(peer adminapi.PeerInfo) bool { return peer.Restarting && peer.Name == p.LostWith }

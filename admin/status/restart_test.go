@@ -12,7 +12,7 @@ func TestARestartAsksForNoFailover(t *testing.T) {
 	for _, peer := range []string{"restarting", "dead"} {
 		found = append(found, adminwire.Problem{LostWith: peer, Severity: adminwire.Critical, Cure: adminwire.Cure{Action: adminwire.CurePromote}})
 	}
-	WhileRestarting(found, []adminapi.PeerInfo{{Name: "restarting", Restarting: true}, {Name: "dead"}})
+	Objects{}.WhileRestarting(found, []adminapi.PeerInfo{{Name: "restarting", Restarting: true}, {Name: "dead"}})
 	if found[0].Severity != adminwire.Warning || found[0].Cure.Action != "" || found[1].Cure.Action != adminwire.CurePromote {
 		t.Errorf("got %+v", found)
 	}

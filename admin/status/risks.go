@@ -59,7 +59,7 @@ func Survival(s adminapi.Status, local []adminapi.Risk) adminapi.Survival {
 	return adminapi.Survival{Survives: true, Summary: sentence(away, how, clause), Risks: []adminapi.Risk{}}
 }
 
-// AddressNote is [admin.Survival.Note].
+// AddressNote is [adminapi.Survival.Note].
 func AddressNote(s adminapi.Status) string {
 	machines := 0
 	for _, peer := range s.Peers {

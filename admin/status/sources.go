@@ -30,18 +30,6 @@ func (c comparison) sources() (all []adminwire.Problem) {
 	return all
 }
 
-// Unfollowed is the problem of a leader whose version has no Sources, in a cluster that has so many.
-func Unfollowed(leader string, sources int) []adminwire.Problem {
-	if sources == 0 {
-		return nil
-	}
-	return []adminwire.Problem{{
-		ID:   adminwire.PeerID(leader, "sources"),
-		What: "peer " + leader + " is the leader, and is too old for Sources: none is synced or updated",
-		Do:   "install the version of the other peers on " + leader + " (`rookery peers` lists them)",
-	}}
-}
-
 // syncCommand is a verb of `rookery sync` for a Source.
 func syncCommand(verb string, s *delivery.Source) string {
 	if s.Namespace == delivery.SiteNamespace {

@@ -46,12 +46,6 @@ func TestSources(t *testing.T) {
 	}
 }
 
-func TestALeaderWithoutSourcesMattersOnlyIfThereAreSome(t *testing.T) {
-	if none, some := Unfollowed("h1", 0), Unfollowed("h1", 2); len(none) != 0 || len(some) != 1 || some[0].ID != "peer/h1/sources" {
-		t.Errorf("without: %v; with: %v", none, some)
-	}
-}
-
 func TestDeletingRetainedDataIsNotAdvised(t *testing.T) {
 	const (
 		claim  = "{kind: PersistentVolumeClaim, namespace: shop, name: data}"

@@ -40,10 +40,6 @@ type Facts struct {
 	Unrouted string
 	// Others are the peers that live, by name, without this one.
 	Others map[string]Other
-	// Silence is ignored.
-	//
-	// Deprecated: the result of the probes is always known.
-	Silence error
 	// Announced are the peers that said that they stop, and have not come back.
 	Announced map[string]bool
 }

@@ -30,7 +30,7 @@ func TestProblems(t *testing.T) {
 		{"a peer answers badly", func(f *Facts) { f.Status.Peers[1].State = adminapi.Suspect }, []string{"peer b answers only intermittently"}},
 		{"a full disk", func(f *Facts) { f.Status.Peers[1].DiskFull = true }, []string{"the disk of peer b, which has its data directory, is nearly full: it hands over leadership"}},
 		{"a full disk under the leader", func(f *Facts) { f.Status.Peers[1].DiskFull, f.Status.Peers[1].Role = true, adminapi.Leader }, []string{"the disk of peer b, which has its data directory, is nearly full: no other peer can take over"}},
-		{"an older program again", func(f *Facts) { f.Status.Peers[1].Outdated, f.Status.Peers[1].Version = true, "0.1.0" }, []string{"peer b was downgraded to rookery 0.1.0"}},
+		{"an older program again", func(f *Facts) { f.Status.Peers[1].Outdated, f.Status.Peers[1].Version = true, "0.1.0" }, []string{"peer b has rookery 0.1.0, which is too old"}},
 		{"no Node", func(f *Facts) { f.Nodes = f.Nodes[:2] }, []string{"peer c has no Node"}},
 		{"a witness needs none", func(f *Facts) { f.Nodes, f.Status.Peers[2].Witness = f.Nodes[:2], true }, nil},
 		{"not ready", func(f *Facts) { f.Nodes[1].Status.Conditions[0].Status = corev1.ConditionFalse }, []string{"peer b is not ready"}},

@@ -1,5 +1,5 @@
-// Package adminwire has the bodies of /rookery/v1 that rooms below the daemon fill in. Package admin/adminapi exports them
-// under the same names, so their fields and methods are public API.
+// Package adminwire has the bodies of the routes under /rookery/v1: problems, settings, backups, users and images. The
+// daemon and the commands both use them. Their JSON is a public interface.
 package adminwire
 
 import (

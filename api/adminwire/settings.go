@@ -56,7 +56,7 @@ const (
 	SettingsPending SettingsState = "pending" // it restarts, or waits for its turn
 	SettingsBlocked SettingsState = "blocked" // its daemon cannot restart by itself
 	SettingsAway    SettingsState = "away"    // it applies them when it is back
-	SettingsIgnored SettingsState = "ignored" // its version does not know them, or it has only just started
+	SettingsIgnored SettingsState = "ignored" // it has not reported them since its start
 )
 
 // SettingsChange is made whole or not at all.

@@ -14,7 +14,7 @@ import (
 // the claims do.
 const RecordName, RecordProjectKey = "compose-project", "project"
 
-// RecordedName is the project's name in the data of a [RecordName], fit for a command that is suggested to root. A tenant
+// RecordedName is the project's name in the data of a [projectdir.SiteName], fit for a command that is suggested to root. A tenant
 // can write anything there, so it is the namespace unless it differs from that only by underscores.
 func RecordedName(namespace string, data map[string]string) string {
 	if name := data[RecordProjectKey]; strings.ReplaceAll(name, "_", "-") == namespace {

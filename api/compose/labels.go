@@ -8,7 +8,7 @@ import (
 
 const labelReferencePrefix = "secret:" + carried.LabelsSecret + "/"
 
-// LabelReference returns the text that stands for a key of [LabelsSecret]. version must change with the value, so that a
+// LabelReference returns the text that stands for a key of [carried.LabelsSecret]. version must change with the value, so that a
 // new value recreates the container.
 func LabelReference(key, version string) string { return labelReferencePrefix + key + "#" + version }
 

@@ -77,7 +77,7 @@ type Fill struct {
 	Owners *Owners
 }
 
-// FileEdit is new content for the file of a [FileClaim], which has to have this ETag still.
+// FileEdit is new content for the file of a [alias.File], which has to have this ETag still.
 type FileEdit struct {
 	Content []byte
 	ETag    string

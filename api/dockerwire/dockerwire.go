@@ -1,5 +1,6 @@
-// Package dockerwire says where a peer serves Docker's API, and has the subresources of pods that this needs beside
-// those of package orderwire. apps/dockerapi is the API, and control/apiserver/inspection serves them.
+// Package dockerwire says where a peer serves Docker's API, and defines the subresources of pods that it needs: orders
+// such as stop and restart, processes, logs and commits. apps/dockerapi is the API, and control/apiserver serves the
+// subresources.
 package dockerwire
 
 import (

@@ -38,7 +38,7 @@ type OrderRequest struct {
 }
 
 // OrderAnswer tells what has become of a verb; the pod's peer carries it out afterwards. One that the container's state
-// forbids gets a Status with the code 409 instead, and one for which its peer is too old, 501.
+// forbids gets a Status with the code 409 instead.
 type OrderAnswer struct {
 	// Order is the ID of the order that was stored. It is empty for a signal, with Anew, and if nothing has changed.
 	Order string `json:"order,omitempty"`

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 // Found is a volume's data in a pool on one of the machine's disks, as that pool's table of contents describes it.
@@ -44,9 +42,7 @@ type Findings struct {
 // Find looks for pools on the machine's disks, and changes nothing. It leaves out data that this cluster has set aside.
 // measured are the names of the data whose files are looked at, which takes time.
 func (m Machine) Find(ctx context.Context, measured ...string) (f Findings, err error) {
-	if err = m.call(ctx, http.MethodPost, "/find", measured, &f); peerhttp.Status(err) == http.StatusNotFound {
-		return Findings{}, nil // the daemon is of an earlier version
-	}
+	err = m.call(ctx, http.MethodPost, "/find", measured, &f)
 	return f, err
 }
 

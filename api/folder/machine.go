@@ -97,9 +97,7 @@ type Pool struct {
 
 // Pool answers a request.
 func (m Machine) Pool(ctx context.Context, q PoolRequest) (p Pool, err error) {
-	if err = m.call(ctx, http.MethodPost, "/pool", q, &p); peerhttp.Status(err) == http.StatusNotFound {
-		return Pool{Unsuited: "this machine's daemon is of an earlier version"}, nil
-	}
+	err = m.call(ctx, http.MethodPost, "/pool", q, &p)
 	return p, err
 }
 

@@ -11,9 +11,6 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// GuestsFeature is among the declared features of a Node whose peer knows [Sandbox.NetworkOf].
-const GuestsFeature = "RookeryNetworkOf"
-
 // NetworkOf returns the [Sandbox.NetworkOf] of a pod; nil: it is no guest. It costs little for any other pod.
 func NetworkOf(annotations map[string]string) map[string]string {
 	if !strings.Contains(annotations[Annotation], `"networkOf"`) {

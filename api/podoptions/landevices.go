@@ -31,7 +31,7 @@ type LANDevice struct {
 	Wireless bool           `json:"wireless,omitempty"`
 }
 
-// LANDevicesOf returns those of a Node; known is false for a peer of an earlier version.
+// LANDevicesOf returns those of a Node; known is false until its peer has reported them.
 func LANDevicesOf(node *v1.Node) (all LANDevices, known bool) {
 	err := json.Unmarshal([]byte(node.Annotations[LANDevicesAnnotation]), &all)
 	return all, err == nil

@@ -12,9 +12,6 @@ import (
 // OrderPrefix and a container's name are the annotation of a pod that has the container's last [Order], as JSON.
 const OrderPrefix = "order.rookery.io/"
 
-// OrdersFeature is among the declared features of a Node whose peer carries out orders, and numbers replicas as leader.
-const OrdersFeature = "RookeryOrders"
-
 // StopTimeoutAnnotation of a pod has the seconds that replace its grace period when its controller deletes it.
 const StopTimeoutAnnotation = "rookery.io/stop-timeout"
 

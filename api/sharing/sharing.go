@@ -1,6 +1,6 @@
 // Package sharing has the one rule by which a namespace may use what another holds: a host, an address, a name on
 // the LAN, an image. The first namespace keeps it, and an administrator allows others by an annotation on the
-// holder's Namespace, which the roles edit and admin cannot write. Who was first is left to the rooms that call it.
+// holder's Namespace, which the roles edit and admin cannot write. Who was first is left to its callers.
 package sharing
 
 import (

@@ -30,7 +30,7 @@ type Medium uint8
 
 // The numbers are part of the protocol.
 const (
-	UnknownMedium Medium = 0 // an earlier version, which elects without regard to it
+	UnknownMedium Medium = 0 // the peer has not announced its medium yet
 	Wired         Medium = 1
 	Wireless      Medium = 2
 )

@@ -2,7 +2,6 @@ package imageupdate
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,7 +12,7 @@ import (
 )
 
 // Fetcher returns the function by which the controllers get the images of a pod before they stop its predecessor. The
-// peers keep them until the workload has others. A peer that is too old to be asked is no error: it pulls for the pod.
+// peers keep them until the workload has others.
 func (u *Updater) Fetcher(site prefetch.Peers) func(ctx context.Context, workload string, pod *corev1.Pod) error {
 	return func(ctx context.Context, workload string, pod *corev1.Pod) error {
 		clients, err := u.cfg.Clients()
@@ -26,10 +25,7 @@ func (u *Updater) Fetcher(site prefetch.Peers) func(ctx context.Context, workloa
 			return err
 		}
 		keep := facts.Keep{For: "update of " + workload, Revision: revisionOf(&pod.ObjectMeta)}
-		if err := prefetch.Images(ctx, site, nodes, keep, []prefetch.Pod{coming}); !errors.Is(err, facts.ErrOutdated) {
-			return err
-		}
-		return nil
+		return prefetch.Images(ctx, site, nodes, keep, []prefetch.Pod{coming})
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // pins are digests, by the image as a template names it.
 type pins map[string]string
 
-// pinsOf reads [DigestsAnnotation]. What is malformed counts as absent: the tag then says which image it is.
+// pinsOf reads [workloads.ImageDigestsAnnotation]. What is malformed counts as absent: the tag then says which image it is.
 func pinsOf(annotations map[string]string) pins {
 	all := pins{}
 	text, ok := annotations[workloads.ImageDigestsAnnotation]
@@ -63,7 +63,7 @@ func revisionOf(pod *metav1.ObjectMeta) string {
 }
 
 // Pin is called by admission for each new pod. It returns what takes the place of its images, and notes that in the
-// pod's [DigestsAnnotation].
+// pod's [workloads.ImageDigestsAnnotation].
 func (u *Updater) Pin(ctx context.Context, pod *metav1.ObjectMeta) (map[string]string, error) {
 	all := pinsOf(pod.Annotations)
 	entries, err := read(u.cfg.Store)

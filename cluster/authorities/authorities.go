@@ -23,7 +23,6 @@ import (
 // Records are the peers of the cluster. [cluster.Registry] has them.
 type Records interface {
 	Peers() ([]cluster.Peer, error)
-	RequireForms(ctx context.Context, form int) error
 }
 
 // Gossip says who lives. [cluster.Members] is one.
@@ -68,7 +67,6 @@ func New(cfg Config) *Keeper {
 	k.rotator = &rotation.Rotator{
 		Identity: cfg.Identity, Store: cfg.Store, Log: cfg.Log.With("component", "cluster"),
 		Fetch: k.fetch, Peers: k.holders, Retire: cfg.Retire,
-		Require: func(ctx context.Context) error { return cfg.Records.RequireForms(ctx, cluster.OtherAuthorities) },
 	}
 	return k
 }
@@ -150,7 +148,7 @@ func (k *Keeper) holders() (all []rotation.Peer, err error) {
 	for _, r := range records {
 		m, _ := k.cfg.Gossip.Member(r.Name) // zero: gossip has not met it
 		all = append(all, rotation.Peer{
-			Name: r.Name, Alive: m.Self || m.State.Up(), Knows: r.Forms >= cluster.OtherAuthorities, Mark: r.Authorities,
+			Name: r.Name, Alive: m.Self || m.State.Up(), Mark: r.Authorities,
 		})
 	}
 	return all, err

@@ -1,11 +1,7 @@
 // Package clustertest has fixed gossip and peer records, for the tests of packages that read them.
 package clustertest
 
-import (
-	"context"
-
-	"github.com/rundigitalplatform/rookery/cluster"
-)
+import "github.com/rundigitalplatform/rookery/cluster"
 
 // Gossip answers as [cluster.Members] does, and never changes.
 type Gossip []cluster.Member
@@ -42,11 +38,5 @@ func (r Records) Peer(name string) (cluster.Peer, error) {
 	return cluster.Peer{}, cluster.ErrNoPeer
 }
 
-// Outdated is false of every record.
-func (Records) Outdated(cluster.Peer) bool { return false }
-
 // Backend is that of the pod network.
 func (Records) Backend() string { return "wireguard" }
-
-// RequireForms accepts every form.
-func (Records) RequireForms(context.Context, int) error { return nil }

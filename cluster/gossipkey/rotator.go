@@ -4,9 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"log/slog"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -80,14 +78,8 @@ func (r *Rotator) progress(rec record) (Progress, error) {
 
 // Rotate begins a rotation, unless one is running. It returns before anything is done.
 func (r *Rotator) Rotate(ctx context.Context) error {
-	require := func(ctx context.Context) error { return r.registry.RequireForms(ctx, cluster.OtherGossipKeys) }
-	for _, prepare := range []func(context.Context) error{r.store.Sync, require} { // an older peer may join in between
-		if err := prepare(ctx); err != nil {
-			return err
-		}
-		if err := r.allKnow(); err != nil {
-			return err
-		}
+	if err := r.store.Sync(ctx); err != nil {
+		return err
 	}
 	rec, kv, err := read(r.store)
 	if err != nil || rec.running() {
@@ -102,21 +94,6 @@ func (r *Rotator) Rotate(ctx context.Context) error {
 	done, err := write(ctx, r.store, kv, begin(have, key))
 	if err == nil && !done {
 		err = errors.New("another rotation of the gossip key is in progress; try again")
-	}
-	return err
-}
-
-func (r *Rotator) allKnow() error {
-	peers, err := r.registry.Peers()
-	var older []string
-	for _, p := range peers {
-		if p.Forms < cluster.OtherGossipKeys {
-			older = append(older, p.Name)
-		}
-	}
-	if len(older) > 0 {
-		return fmt.Errorf("these peers have an older rookery, and would be cut off: %s; update them (`rookery upgrade`), "+
-			"or remove those that are gone (`rookery peers remove NAME`)", strings.Join(older, ", "))
 	}
 	return err
 }

@@ -3,12 +3,10 @@ package gossipkey
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -177,26 +175,6 @@ func TestRotationWaitsForTheLivingOnly(t *testing.T) {
 			if p, err := s.peers["a"].Progress(); err != nil || fmt.Sprint(p) != want || s.deaf() != "" {
 				t.Errorf("%v, %v, want %s; %s", p, err, want, s.deaf())
 			}
-		}
-	})
-}
-
-func TestOlderPeersPreventARotation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t)
-		older := cluster.Peer{Name: "older", Fingerprint: "x", Forms: cluster.Recoveries}
-		if _, err := s.registry.Register(t.Context(), older); err != nil {
-			t.Fatal(err)
-		}
-		if err := s.peers["a"].Rotate(t.Context()); !strings.Contains(fmt.Sprint(err), "cut off: older") || s.registry.Outdated(older) {
-			t.Errorf("with an older peer: %v", err)
-		}
-		if err := errors.Join(s.registry.Forget(t.Context(), "older"), s.peers["a"].Rotate(t.Context())); err != nil {
-			t.Fatal(err)
-		}
-		older.Fingerprint = "y"
-		if _, err := s.registry.Register(t.Context(), older); !errors.Is(err, cluster.ErrOlder) {
-			t.Errorf("an older peer joins: %v", err)
 		}
 	})
 }

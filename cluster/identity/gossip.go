@@ -13,7 +13,7 @@ import (
 )
 
 // gossipRingFile has the [GossipKeys] as JSON, once a rotation has begun. It is one file, so that it is exchanged by one
-// rename; gossip.key is then a copy of the first key, for earlier versions.
+// rename; gossip.key is then a copy of the first key, so that no retired key stays on the disk.
 const gossipRingFile = "gossip-ring.key"
 
 // GossipKeys are the keys that a peer accepts for gossip, 32 bytes each. It sends with the first.

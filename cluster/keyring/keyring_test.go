@@ -28,12 +28,11 @@ type site struct {
 }
 
 func newSite(t *testing.T) *site {
-	s := &site{t: t, store: raftstore.NewMemory(), peers: []Peer{{Name: "b", Knows: true, Alive: true}}}
+	s := &site{t: t, store: raftstore.NewMemory(), peers: []Peer{{Name: "b", Alive: true}}}
 	s.other = s.ring("b")
 	own := s.ring("a")
 	s.lead = &Leader{
 		Ring: own, Peers: func() ([]Peer, error) { return s.peers, nil }, Log: slog.New(slog.DiscardHandler),
-		Require: func(context.Context) error { return nil },
 		Give: func(context.Context, string) error {
 			if s.away != nil {
 				return s.away
@@ -64,11 +63,11 @@ func (s *site) write(r *Ring, key string) {
 	}
 }
 
-// step is one of the leader's, after which all Secrets are encrypted or not, and both peers read them.
-func (s *site) step(waits string, encrypted bool) Record {
+// step is one of the leader's, after which all Secrets are encrypted, and both peers read them.
+func (s *site) step() Record {
 	s.t.Helper()
-	if got, err := s.lead.step(s.t.Context()); err != nil || got != waits {
-		s.t.Fatalf("waits for %q, %v; want %q", got, err, waits)
+	if err := s.lead.step(s.t.Context()); err != nil {
+		s.t.Fatal(err)
 	}
 	list, err := s.store.List(SecretsPrefix, "", 0, 0)
 	if err != nil {
@@ -76,7 +75,7 @@ func (s *site) step(waits string, encrypted bool) Record {
 	}
 	rec := s.lead.Ring.record()
 	for _, kv := range list.KVs {
-		if bytes.Contains(kv.Value, []byte("password")) == encrypted || keyOf(kv.Value) != rec.Key {
+		if bytes.Contains(kv.Value, []byte("password")) || keyOf(kv.Value) != rec.Key {
 			s.t.Errorf("%s is stored as %q, with the key %q", kv.Key, kv.Value, rec.Key)
 		}
 		for _, r := range []*Ring{s.lead.Ring, s.other} {
@@ -91,18 +90,13 @@ func (s *site) step(waits string, encrypted bool) Record {
 func TestFromClearTextToTheThirdKey(t *testing.T) {
 	s := newSite(t)
 	s.write(s.other, "ns/old")
-	s.peers[0].Knows = false
-	if rec := s.step("b", false); rec.Key != "" {
-		t.Errorf("there is a key while a peer does not know of them: %+v", rec)
-	}
-	s.peers[0].Knows = true
-	first := s.step("", true)
+	first := s.step()
 	cleaned, _ := s.store.Get(raftstore.CleanKey)
 	if first.Key == "" || cleaned == nil || string(cleaned.Value) != "1" {
 		t.Errorf("after the first key: %+v, the mark for cleaning is %v", first, cleaned)
 	}
 	s.write(s.other, "ns/new")
-	if again := s.step("", true); again.Key != first.Key {
+	if again := s.step(); again.Key != first.Key {
 		t.Errorf("something was done without need: %+v", again)
 	}
 
@@ -110,14 +104,14 @@ func TestFromClearTextToTheThirdKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.away = errors.New("the disk is full")
-	if _, err := s.lead.step(t.Context()); !errors.Is(err, s.away) {
+	if err := s.lead.step(t.Context()); !errors.Is(err, s.away) {
 		t.Errorf("a peer takes no keys: %v", err)
 	}
 	if p, err := s.other.Progress(); err != nil || !p.Waits || p.Key != first.Key {
 		t.Errorf("progress: %+v, %v", p, err)
 	}
 	s.away = nil
-	second := s.step("", true)
+	second := s.step()
 	if second.Key == first.Key || !slices.Equal(second.Retired, []string{first.Key}) {
 		t.Errorf("after the second key: %+v, before: %+v", second, first)
 	}
@@ -133,7 +127,7 @@ func TestFromClearTextToTheThirdKey(t *testing.T) {
 	if err := s.other.Rotate(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.lead.step(t.Context()); err != nil {
+	if err := s.lead.step(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if s.other.Missing() == "" {
@@ -155,7 +149,7 @@ func TestFromClearTextToTheThirdKey(t *testing.T) {
 	if err := s.other.Add(old); err != nil || len(s.other.Keys()) != 1 {
 		t.Errorf("retired keys came back: %d keys, %v", len(s.other.Keys()), err)
 	}
-	s.step("", true)
+	s.step()
 	if again, _ := s.store.Get(raftstore.CleanKey); again != cleaned {
 		t.Error("disks are cleaned without need")
 	}
@@ -164,7 +158,7 @@ func TestFromClearTextToTheThirdKey(t *testing.T) {
 func TestRestored(t *testing.T) {
 	s := newSite(t)
 	s.write(s.other, "ns/x")
-	s.step("", true)
+	s.step()
 	used, err := s.other.Used()
 	if err != nil || len(used) != 1 {
 		t.Fatal(used, err)
@@ -195,7 +189,7 @@ func TestPrivateValuesAreRotatedWithSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		rec := s.step("", true)
+		rec := s.step()
 		if kv, _ := s.store.Get(key); keyOf(kv.Value) != rec.Key || Restored(kv, nil) != nil {
 			t.Errorf("with the key %s it is %q", rec.Key, kv.Value)
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/apiserver/pkg/storage/value"
@@ -23,7 +22,6 @@ const (
 // Peer is another peer, as the leader sees it.
 type Peer struct {
 	Name  string
-	Knows bool // its program reads encrypted Secrets
 	Alive bool
 }
 
@@ -33,9 +31,6 @@ type Leader struct {
 	Peers func() ([]Peer, error) // the others
 	// Changed wakes when [Record], a Secret or a peer's record may be another one, and at first.
 	Changed <-chan struct{}
-	// Require keeps peers from joining whose program does not read encrypted Secrets. Who has joined before is among Peers
-	// when it returns.
-	Require func(context.Context) error
 	// Give returns when a peer has all keys of Ring on its disk.
 	Give func(ctx context.Context, peer string) error
 	Log  *slog.Logger
@@ -44,9 +39,8 @@ type Leader struct {
 // Run blocks until ctx ends. It looks at each change of a Secret, because a peer that is behind may still write with the
 // key before.
 func (l *Leader) Run(ctx context.Context) error {
-	said := ""
 	for {
-		waits, err := l.step(ctx)
+		err := l.step(ctx)
 		var retry <-chan time.Time
 		switch {
 		case ctx.Err() != nil:
@@ -54,10 +48,7 @@ func (l *Leader) Run(ctx context.Context) error {
 		case err != nil:
 			l.Log.Warn("the keys of Secrets are not as wanted, trying again", "err", err, "in", again)
 			retry = time.After(again)
-		case waits != said && waits != "":
-			l.Log.Info("Secrets are not encrypted yet: these peers have an older rookery", "peers", waits)
 		}
-		said = waits
 		select {
 		case <-ctx.Done():
 			return nil
@@ -71,43 +62,21 @@ func (l *Leader) Run(ctx context.Context) error {
 	}
 }
 
-// step does all that can be done now. waits are the peers that keep the cluster from having a key.
-func (l *Leader) step(ctx context.Context) (waits string, err error) {
+// step does all that can be done now.
+func (l *Leader) step(ctx context.Context) error {
 	if err := l.Ring.store.Sync(ctx); err != nil {
-		return "", err
+		return err
 	}
 	if rec := l.Ring.record(); rec.Key == "" || rec.Rotate {
 		peers, err := l.Peers()
 		if err != nil {
-			return "", err
-		}
-		if waits := unknowing(peers); waits != "" {
-			return waits, nil
-		}
-		if err := l.Require(ctx); err != nil {
-			return "", err
-		}
-		if peers, err = l.Peers(); err != nil {
-			return "", err
-		}
-		if waits := unknowing(peers); waits != "" {
-			return waits, nil
+			return err
 		}
 		if err := l.newKey(ctx, rec, peers); err != nil {
-			return "", err
+			return err
 		}
 	}
-	return "", l.rewrite(ctx)
-}
-
-func unknowing(peers []Peer) string {
-	var names []string
-	for _, p := range peers {
-		if !p.Knows {
-			names = append(names, p.Name)
-		}
-	}
-	return strings.Join(names, ", ")
+	return l.rewrite(ctx)
 }
 
 // newKey has Secrets written with another key, once every living peer has it. Others get it when they are back.

@@ -9,7 +9,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -63,7 +62,6 @@ func (r Record) Certificates() []byte {
 type Peer struct {
 	Name  string
 	Alive bool
-	Knows bool   // its program can exchange CAs
 	Mark  string // see [identity.Identity.AuthoritiesMark]
 }
 
@@ -161,14 +159,4 @@ func First(store Store) (string, error) {
 		return "", err
 	}
 	return r.First, nil
-}
-
-// unknowing are the peers whose program cannot take part.
-func unknowing(peers []Peer) string {
-	old := slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.Knows })
-	names := make([]string, 0, len(old))
-	for _, p := range old {
-		names = append(names, p.Name)
-	}
-	return strings.Join(names, ", ")
 }

@@ -68,15 +68,14 @@ type site struct {
 type member struct {
 	*Rotator
 	stop context.CancelFunc // nil: it is off
-	old  bool               // its program is older
 }
 
 func (s *site) add(id *identity.Identity) *member {
 	m := &member{}
-	m.Rotator = &Rotator{Identity: id, Store: s.store, Log: slog.New(slog.DiscardHandler), Require: func(context.Context) error { return nil },
+	m.Rotator = &Rotator{Identity: id, Store: s.store, Log: slog.New(slog.DiscardHandler),
 		Peers: func() (all []Peer, err error) {
 			for _, p := range s.peers {
-				all = append(all, Peer{Name: p.Identity.Name(), Alive: p.stop != nil, Knows: !p.old, Mark: p.Identity.AuthoritiesMark()})
+				all = append(all, Peer{Name: p.Identity.Name(), Alive: p.stop != nil, Mark: p.Identity.AuthoritiesMark()})
 			}
 			return all, nil
 		},
@@ -190,11 +189,6 @@ func TestRotation(t *testing.T) {
 		b.start(s, false)
 		witness.start(s, false)
 
-		off.old = true
-		if err := b.Rotate(t.Context(), time.Time{}); err == nil {
-			t.Error("it begins although a peer has an older program")
-		}
-		off.old = false
 		if err := b.Rotate(t.Context(), time.Now().Add(time.Hour)); err != nil {
 			t.Fatal(err)
 		}
@@ -285,9 +279,9 @@ func TestKeysAreOnlyForWhoLacksThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Rotator{Identity: id, Store: raftstore.NewMemory(), Log: slog.New(slog.DiscardHandler), Require: func(context.Context) error { return nil },
+	r := &Rotator{Identity: id, Store: raftstore.NewMemory(), Log: slog.New(slog.DiscardHandler),
 		Peers: func() ([]Peer, error) {
-			return []Peer{{Name: "a", Knows: true, Mark: id.AuthoritiesMark()}, {Name: "behind", Knows: true}}, nil
+			return []Peer{{Name: "a", Mark: id.AuthoritiesMark()}, {Name: "behind"}}, nil
 		}}
 	if _, err := r.KeysFor("behind"); !errors.Is(err, ErrNotBehind) {
 		t.Errorf("without a rotation: %v", err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -27,9 +26,6 @@ type Rotator struct {
 	Fetch func(ctx context.Context, take func(keys []byte) error) error
 	// Peers are all that have a record, this one included.
 	Peers func() ([]Peer, error)
-	// Require keeps peers from joining whose program does not know of rotations. Who has joined before is among Peers when it
-	// returns.
-	Require func(context.Context) error
 	// Retire ends what the CA before has vouched for and no certificate shows: join tokens. The leader calls it before
 	// the last step, perhaps again. nil: there is nothing.
 	Retire func(context.Context) error
@@ -84,7 +80,7 @@ func (r *Rotator) Rotate(ctx context.Context, until time.Time) error {
 	if err != nil {
 		return err
 	}
-	peers, err := r.ready(ctx)
+	peers, err := r.currentPeers(ctx)
 	if err != nil {
 		return err
 	}
@@ -118,20 +114,12 @@ func (r *Rotator) Rotate(ctx context.Context, until time.Time) error {
 	return err
 }
 
-// ready returns all peers if they can take part.
-func (r *Rotator) ready(ctx context.Context) (peers []Peer, err error) {
-	for _, prepare := range []func(context.Context) error{r.Store.Sync, r.Require} {
-		if err := prepare(ctx); err != nil {
-			return nil, err
-		}
-		if peers, err = r.Peers(); err != nil {
-			return nil, err
-		}
-		if names := unknowing(peers); names != "" {
-			return nil, fmt.Errorf("the CA cannot be rotated while these peers have an older rookery: %s; update them (`rookery upgrade`), or remove those that are gone (`rookery peers remove NAME`)", names)
-		}
+// currentPeers returns all peers, as the leader has them now.
+func (r *Rotator) currentPeers(ctx context.Context) ([]Peer, error) {
+	if err := r.Store.Sync(ctx); err != nil {
+		return nil, err
 	}
-	return peers, nil
+	return r.Peers()
 }
 
 // ErrNotBehind refuses the keys of the CAs to a peer that has no need of them.

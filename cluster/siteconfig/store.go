@@ -134,7 +134,7 @@ func (s Store) Peers() (names []string, _ error) {
 }
 
 // ErrUnencrypted says that a secret is not stored, because the cluster has no key for it.
-var ErrUnencrypted = errors.New("the cluster does not encrypt secrets yet: upgrade all peers, and try again")
+var ErrUnencrypted = errors.New("the cluster does not encrypt secrets yet: try again in a few seconds")
 
 func (s Store) seal(ctx context.Context, r Record) (Sealed, error) {
 	sealed := Sealed{Record: r, Secrets: map[string][]byte{}}

@@ -10,7 +10,7 @@ import (
 	"helm.sh/helm/v4/pkg/kube"
 )
 
-// runHelm runs Helm with args, which do not include the word "helm", and returns the exit code.
+// runHelm is `rookery helm`. It runs Helm with args, which do not include the word "helm", and returns the exit code.
 func runHelm(args []string) int {
 	kube.ManagedFieldsManager = "helm" // else the program's name, and another Helm would meet conflicts
 	root, err := helm.NewRootCmd(os.Stdout, args, helm.SetupLogging)

@@ -1,6 +1,6 @@
 // Command delivery is the program that follows a Source for one run, when the daemon starts it, and it is
 // `rookery sync` and `rookery helm`. It is compiled apart from rookery, compressed and embedded in it
-// (cmd/rookery/delivery), so that the daemon has none of the memory of Helm, Git and Kustomize.
+// (cmd/rookery/embedded), so that the daemon has none of the memory of Helm, Git and Kustomize.
 package main
 
 import (

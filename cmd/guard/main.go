@@ -1,5 +1,5 @@
 // Command guard is the fencing guard: it kills the pods that must not run twice when their peer's lease has ended.
-// `rookery guard DIR` becomes this program, which it carries with it (cmd/rookery/guard), and keeps its arguments.
+// `rookery guard DIR` becomes this program, which it carries with it (cmd/rookery/embedded), and keeps its arguments.
 package main
 
 import (

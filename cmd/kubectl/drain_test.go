@@ -23,7 +23,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/control/drain"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/operation"
 )
 
 // drainSite is a drain of h1, which has the replicated volume of claim shop/data. h2 can take it.
@@ -142,8 +141,7 @@ func TestDrainIsHandedToTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}, Status: v1.NodeStatus{
-			DeclaredFeatures: []string{operation.Feature},
-			Conditions:       []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}},
+			Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}},
 		}}
 		client := fake.NewSimpleClientset(volumeOnH1(t, "data", 0), userOnH1("ReplicaSet"), node)
 		var h handOver

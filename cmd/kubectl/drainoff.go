@@ -67,7 +67,7 @@ func (s *siteDrain) warn(ctx context.Context) {
 	var outage adminwire.Outage
 	query := url.Values{"peer": s.scope.Nodes, "cordoned": {""}}
 	err := s.peer.Call(ctx, http.MethodGet, adminwire.Prefix+"outage?"+query.Encode(), nil, &outage)
-	// Earlier versions and other clusters lack the route, and who may drain need not be an administrator.
+	// Other clusters lack the route, and who may drain need not be an administrator.
 	if code := peerhttp.Status(err); err != nil && code != http.StatusNotFound && code != http.StatusForbidden {
 		fmt.Fprintln(s.errOut, "Warning: it is not known which applications this stops:", err)
 	}
@@ -82,9 +82,6 @@ func (s *siteDrain) warn(ctx context.Context) {
 func (s *siteDrain) ask(ctx context.Context, dryRun bool) (left adminwire.SwitchedOff, err error) {
 	request := adminwire.SwitchOff{Peers: s.scope.Nodes, DryRun: dryRun}
 	err = s.peer.Call(ctx, http.MethodPost, adminwire.Prefix+"off", request, &left)
-	if refusal, is := errors.AsType[*peerhttp.Refusal](err); is && refusal.Code == http.StatusNotFound && refusal.Reason == "" {
-		err = errors.New("this cluster does not know --off: upgrade its peers first")
-	}
 	return left, err
 }
 

@@ -23,7 +23,6 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/operation"
 	"github.com/rundigitalplatform/rookery/volume/operation/claims"
 )
 
@@ -56,15 +55,10 @@ func (h *handOver) run(ctx context.Context, args []string, selector string) (err
 		state, err = h.look(ctx)
 	}
 	nodes := h.withVolumes(state)
-	old := slices.IndexFunc(state.Nodes, func(n v1.Node) bool {
-		return claims.Ready(&n) && !slices.Contains(n.Status.DeclaredFeatures, operation.Feature)
-	})
 	switch {
 	case apierrors.IsForbidden(err):
 	case err != nil || len(nodes) == 0 || len(h.scope.Nodes) < len(args): // kubectl names the node that is not there
 		return err
-	case old >= 0:
-		err = fmt.Errorf("%s runs an earlier version", state.Nodes[old].Name)
 	default:
 		return h.evict(ctx, state, nodes)
 	}

@@ -1,7 +1,7 @@
 // Command kubectl is Kubernetes' own kubectl, which says a little more about manifests that are not as they were
 // meant, whose drain waits for replicated volumes too, and whose rollout knows canary and blue/green updates.
 // It also has `rookery compose` (package compose).
-// It is compiled apart from rookery, compressed and embedded in it (cmd/rookery/kubectl), so that one
+// It is compiled apart from rookery, compressed and embedded in it (cmd/rookery/embedded), so that one
 // file carries both programs and the daemon has none of kubectl's memory.
 package main
 

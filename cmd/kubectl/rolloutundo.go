@@ -49,15 +49,7 @@ func (r rollbacker) Rollback(obj runtime.Object, annotations map[string]string, 
 	if err != nil {
 		return "", err
 	}
-	done, err := r.Rollbacker.Rollback(obj, annotations, revision, dryRun)
-	if err == nil || revision == 0 {
-		return done, err
-	}
-	// Once the new version is taken back, a leader of an earlier Rookery gives the stable one another revision.
-	if now, again := client.TakeBack(ctx, d.Namespace, d.Name); again == nil && now != revision && now != 0 {
-		return r.Rollbacker.Rollback(obj, annotations, now, dryRun)
-	}
-	return "", err
+	return r.Rollbacker.Rollback(obj, annotations, revision, dryRun)
 }
 
 // undoneViewer has status say why a version was taken back. kubectl would call that an exceeded deadline.

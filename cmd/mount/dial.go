@@ -83,8 +83,6 @@ func (d *dialer) dial() (io.ReadWriteCloser, error) {
 	switch reason := strings.TrimSpace(string(text)); {
 	case err != nil:
 		return nil, fmt.Errorf("%s answered %s: %w", server, resp.Status, err)
-	case resp.StatusCode == http.StatusNotFound:
-		return nil, fmt.Errorf("%s or the volume's peer runs a version of Rookery without mounts: upgrade it", server)
 	case resp.StatusCode/100 == 4:
 		return nil, remotefs.Refusal(reason)
 	default:

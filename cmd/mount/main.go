@@ -1,5 +1,5 @@
 // Command mount is both ends of `rookery volumes mount` and of live folders. rookery carries it
-// (cmd/rookery/internal/mount).
+// (cmd/rookery/embedded).
 //
 //	mount serve DIR TENURE ro|rw   answers a daemon's requests on its standard input, which is a socket
 //	mount attach SOURCE DIR        mounts the job on its standard input, and says so on its standard output

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,7 +17,6 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/backup/wholesite"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 // describeRehearsal says what a rehearsal does not do.
@@ -60,7 +58,7 @@ func (o *restoreOptions) chooseRehearsal(c *cobra.Command, b *backup.Backup, out
 	return nil
 }
 
-// canRestore is [peer.CanRestore], with the advice that suits a rehearsal.
+// canRestore is [rebuild.CanRestore], with the advice that suits a rehearsal.
 func canRestore(dir string) error {
 	isPeer := rebuild.CanRestore(dir)
 	if isPeer == nil {
@@ -131,9 +129,7 @@ It refuses while a peer of the real site answers.`,
 		if err != nil {
 			return err
 		}
-		if err := client.PromoteRehearsal(c.Context(), abandon); peerhttp.Status(err) == http.StatusNotFound {
-			return errors.New("that peer runs an older version of Rookery, so it is no rehearsal; nothing was changed")
-		} else if err != nil {
+		if err := client.PromoteRehearsal(c.Context(), abandon); err != nil {
 			return err
 		}
 		s, err := awaitPromotion(c.Context(), client)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"reflect"
 	"strings"
@@ -93,9 +92,7 @@ func (o *scheduleOptions) run(c *cobra.Command, args []string) error {
 	default:
 		s, err = client.BackupSchedule(c.Context())
 	}
-	if peerhttp.Status(err) == http.StatusNotFound {
-		return errors.New("that peer runs an older version of Rookery, without a schedule for the site: upgrade it")
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	return o.output.Print(c.OutOrStdout(), s, func() error { return printSchedule(c.OutOrStdout(), s) })

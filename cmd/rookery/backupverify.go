@@ -47,7 +47,7 @@ restic repository are read by this machine's restic.`,
 		}
 		repository.keyFile, file.Restic = keyFile, repository.verify
 		objects := projectdir.Objects{}
-		contents, flaw := file.VerifyWith(c.Context(), restore.Options{SecretsKeys: keys, Each: objects.Add})
+		contents, flaw := file.Verify(c.Context(), restore.Options{SecretsKeys: keys, Each: objects.Add})
 		if contents == nil {
 			return flaw
 		}

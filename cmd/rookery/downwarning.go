@@ -26,7 +26,7 @@ func warnOfDown(c *cobra.Command, pods, yes bool) error {
 		return nil // a witness has no API
 	}
 	outage, err := askOutage(c.Context(), kubeconfig)
-	if err != nil && peerhttp.Status(err) != http.StatusNotFound { // an earlier version lacks the route
+	if err != nil {
 		fmt.Fprintln(c.ErrOrStderr(), "Warning: it is not known which applications this stops:", err)
 	}
 	own := outage.Fenced

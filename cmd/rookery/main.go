@@ -1,8 +1,6 @@
-// Command rookery makes this machine a peer of a cluster without a master, and
-// is the tool to look after it. It composes every room; see docs/design/rooms.md.
+// Command rookery makes this machine a peer of a cluster without a master, and is the tool to look after it.
 //
-// Verbs that are not rookery's own are kubectl's, and a rookery that is called
-// as kubectl is kubectl (package kubectl below).
+// Commands that are not rookery's own are kubectl's, and a rookery that is called as kubectl is kubectl.
 package main
 
 import (

@@ -31,7 +31,6 @@ The leader does the work, and goes on if this command is killed or loses its
 connection: see "rookery operations". Ctrl-C cancels it.`
 
 const (
-	// operationsRoute is what peers of earlier versions answer too.
 	operationsRoute = "storage/tasks"
 	// operationPoll is how often an operation is looked at, and peerPatience for how long that may fail: a daemon restarts
 	// in much less. What holds an operation up is said when it has for waitNews.
@@ -44,11 +43,7 @@ func callPeer(ctx context.Context, method, route string, body, into any) error {
 	if err != nil {
 		return err
 	}
-	err = peerhttp.At(client.Base, client.HTTP).Call(ctx, method, "/rookery/v1/"+route, body, into)
-	if refusal, is := errors.AsType[*peerhttp.Refusal](err); is && refusal.Reason == "" && refusal.Code == http.StatusNotFound {
-		return fmt.Errorf("the peer at %s is too old for this command: upgrade it, or use its own rookery", client.Base)
-	}
-	return err
+	return peerhttp.At(client.Base, client.HTTP).Call(ctx, method, "/rookery/v1/"+route, body, into)
 }
 
 // listAllOrOwn gets a list that administrators see whole, and others for one namespace: the given one, or else their

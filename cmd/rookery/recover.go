@@ -90,9 +90,6 @@ func describeRecovery(r recovery.Plan, out io.Writer) {
 		fmt.Fprintln(out, volumesAfterRecovery(len(r.Others)), "Local ones wait for their machine.")
 	}
 	fmt.Fprintln(out, "Keys are rolled back with the state: repeat each `rookery rotate` that this peer has missed.")
-	if len(r.Older) > 0 {
-		fmt.Fprintf(out, "Install this version of rookery on %s before rookery runs there again.\n", strings.Join(r.Older, ", "))
-	}
 }
 
 func volumesAfterRecovery(others int) string {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -20,7 +19,6 @@ import (
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
@@ -41,7 +39,7 @@ environment and configuration file win over what the cluster has.`,
 	output := cli.OutputFlag(c)
 	all := c.Flags().Bool("all", false, "also list those that have their default")
 	c.RunE = withClient(func(c *cobra.Command, client *adminapi.Client, _ []string) error {
-		s, err := askSettings(c.Context(), client)
+		s, err := client.Settings(c.Context())
 		if err != nil {
 			return err
 		}
@@ -65,14 +63,6 @@ the cluster stores its content.`,
 		return adminwire.SettingsChange{Unset: keys}, nil
 	}))
 	return c
-}
-
-func askSettings(ctx context.Context, client *adminapi.Client) (adminwire.Settings, error) {
-	s, err := client.Settings(ctx)
-	if peerhttp.Status(err) == http.StatusNotFound {
-		err = errors.New("that peer runs an older version of Rookery, without settings for the site: upgrade it")
-	}
-	return s, err
 }
 
 func settingsToSet(c *cobra.Command, args []string) (adminwire.SettingsChange, error) {
@@ -108,7 +98,7 @@ func changingSettings(c *cobra.Command, parse func(*cobra.Command, []string) (ad
 		if err != nil {
 			return err
 		}
-		was, err := askSettings(c.Context(), client)
+		was, err := client.Settings(c.Context())
 		if err != nil {
 			return err
 		}
@@ -215,7 +205,7 @@ func peerNotes(p adminwire.PeerSettings) (notes []string) {
 	case adminwire.SettingsAway:
 		return []string{"is away, and applies the settings when it is back."}
 	case adminwire.SettingsIgnored:
-		return []string{"has not reported its settings: it is starting, or has an older version, which ignores the site's."}
+		return []string{"has not reported its settings: it is starting."}
 	case adminwire.SettingsBlocked:
 		return []string{"cannot restart by itself: " + p.Blocked}
 	}

@@ -75,9 +75,7 @@ func printStatus(out io.Writer, s adminapi.Status) error {
 		fmt.Fprintf(out, "Address      %s, held by %s\n", printable.Line(a.Address), printable.Line(cmp.Or(a.Holder, "no peer")))
 	}
 	fmt.Fprintf(out, "Pods         %d of %d ready\n", s.Pods.Ready, s.Pods.Total)
-	if s.Survival.Summary != "" { // a peer of an earlier version has none
-		fmt.Fprintf(out, "Redundancy   %s\n", s.Survival.Summary)
-	}
+	fmt.Fprintf(out, "Redundancy   %s\n", s.Survival.Summary)
 	if s.Survival.Note != "" {
 		fmt.Fprintf(out, "             %s\n", printable.Line(s.Survival.Note))
 	}

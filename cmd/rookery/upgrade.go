@@ -67,7 +67,7 @@ func (u upgradedCluster) Status(ctx context.Context) (fleet.Status, error) {
 }
 
 func (u upgradedCluster) Drain(ctx context.Context, peer string) error {
-	// The machine comes back with its data, and peers of the first release do not hand over unused volumes.
+	// The machine comes back with its data.
 	return u.kubectl(ctx, "drain", peer, "--ignore-daemonsets", "--delete-emptydir-data", "--wait-for-volumes=false")
 }
 

@@ -63,7 +63,7 @@ func hasClaim(namespaces *cli.Namespaces, claim string) bool {
 func printKeptBelow(c *cobra.Command, namespaces *cli.Namespaces) error {
 	var data inventory.KeptData
 	if err := listAllOrOwn(c, "kept", cmp.Or(namespaces.Only(), contextNamespace()), &data); err != nil {
-		fmt.Fprintln(c.ErrOrStderr(), "Kept data cannot be listed:", err) // the peer may be of an earlier version
+		fmt.Fprintln(c.ErrOrStderr(), "Kept data cannot be listed:", err)
 		return nil
 	}
 	items := keptIn(namespaces, data.Items)

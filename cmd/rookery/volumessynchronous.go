@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 	v1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
@@ -114,8 +113,9 @@ func (s synchronySwitch) find(ctx context.Context) (none inventory.Volume, _ err
 // set annotates the claim, and returns its volume when that has followed.
 func (s synchronySwitch) set(ctx context.Context, v inventory.Volume, wanted lifecycle.Synchrony,
 	timeout time.Duration) (inventory.Volume, error) {
-	if err := s.check(ctx, v, wanted); err != nil {
-		return v, err
+	if wanted == lifecycle.Strict && len(v.Copies) == 0 {
+		return v, fmt.Errorf("%s has no peer for a copy, and strict acknowledges no write without one: add a peer, or write on",
+			v.Shown())
 	}
 	if err := s.annotate(ctx, wanted); err != nil {
 		return v, err
@@ -155,26 +155,6 @@ func (s synchronySwitch) sayFolders(ctx context.Context, peer string, said map[s
 			printProblem(s.out, "", p)
 		}
 	}
-}
-
-// check says why a volume cannot be so. Who may not list the nodes is told of an old peer by `rookery problems`.
-func (s synchronySwitch) check(ctx context.Context, v inventory.Volume, wanted lifecycle.Synchrony) error {
-	if wanted == lifecycle.Strict && len(v.Copies) == 0 {
-		return fmt.Errorf("%s has no peer for a copy, and strict acknowledges no write without one: add a peer, or write on", v.Shown())
-	} else if wanted == "" || v.Synchronous != "" {
-		return nil
-	}
-	nodes, err := s.api.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	if apierrors.IsForbidden(err) {
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("list the nodes: %w", err)
-	}
-	byName := map[string]*v1.Node{}
-	for _, node := range nodes.Items {
-		byName[node.Name] = &node
-	}
-	return volume.CheckSynchronous(byName)
 }
 
 // annotate writes "false" for off, since the claim's class may be synchronous.

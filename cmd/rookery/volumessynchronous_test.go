@@ -44,32 +44,28 @@ func TestSwitchSynchrony(t *testing.T) {
 	for name, c := range map[string]struct {
 		wanted           lifecycle.Synchrony
 		states           string // of the volume, one after the other
-		old              bool
 		annotation, says string
 	}{
-		"on":               {"true", "copy, copy, true copy, true mirror", false, "true", "are restarted.\nshop/data is synchronous: a failover to h2 loses nothing"},
-		"a folder is open": {"true", "copy, held, held, held, true mirror", false, "true", "restarted.\n! vim has it\n  \nshop/data is synchronous"},
-		"on, alone":        {"true", ", true", false, "true", "no copy is in sync: only h1 has its latest writes"},
-		"strict":           {"strict", "true mirror, true mirror, strict mirror", false, "strict", "is strictly synchronous: a failover"},
-		"relaxed":          {"true", "strict copy, strict copy, true copy stuck", false, "true", "is synchronous, but no copy is in sync: only h1"},
-		"strict, alone":    {"strict", "", false, "", "has no peer for a copy"},
-		"off":              {"", "true mirror, true mirror, copy", true, "false", "is asynchronous"},
-		"off, in vain":     {"", "true mirror grouped", false, "false", "is synchronous, as shop/log asks"},
-		"a strict group":   {"true", "strict mirror grouped", false, "true", "is strictly synchronous, as shop/log asks"},
-		"not in force":     {"true", "copy", false, "true", "is still asynchronous. The request stands"},
-		"no copy":          {"true", "copy, true copy stuck, true mirror", false, "true", "no copy is in sync yet. The request stands"},
-		"local":            {"true", "local", false, "", "claim shop/data is not replicated"},
-		"an old peer":      {"true", "copy", true, "", "the version of h1 has no synchronous volumes"},
+		"on":               {"true", "copy, copy, true copy, true mirror", "true", "are restarted.\nshop/data is synchronous: a failover to h2 loses nothing"},
+		"a folder is open": {"true", "copy, held, held, held, true mirror", "true", "restarted.\n! vim has it\n  \nshop/data is synchronous"},
+		"on, alone":        {"true", ", true", "true", "no copy is in sync: only h1 has its latest writes"},
+		"strict":           {"strict", "true mirror, true mirror, strict mirror", "strict", "is strictly synchronous: a failover"},
+		"relaxed":          {"true", "strict copy, strict copy, true copy stuck", "true", "is synchronous, but no copy is in sync: only h1"},
+		"strict, alone":    {"strict", "", "", "has no peer for a copy"},
+		"off":              {"", "true mirror, true mirror, copy", "false", "is asynchronous"},
+		"off, in vain":     {"", "true mirror grouped", "false", "is synchronous, as shop/log asks"},
+		"a strict group":   {"true", "strict mirror grouped", "true", "is strictly synchronous, as shop/log asks"},
+		"not in force":     {"true", "copy", "true", "is still asynchronous. The request stands"},
+		"no copy":          {"true", "copy, true copy stuck, true mirror", "true", "no copy is in sync yet. The request stands"},
+		"local":            {"true", "local", "", "claim shop/data is not replicated"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				claim, node := &v1.PersistentVolumeClaim{}, &v1.Node{}
-				if claim.Namespace, claim.Name, claim.Spec.VolumeName, node.Name = "shop", "data", "pv", "h1"; !c.old {
-					node.Status.DeclaredFeatures = []string{volume.SynchronousFeature}
-				}
+				claim := &v1.PersistentVolumeClaim{}
+				claim.Namespace, claim.Name, claim.Spec.VolumeName = "shop", "data", "pv"
 				var out strings.Builder
 				states := strings.Split(c.states, ",")
-				s := synchronySwitch{api: fake.NewSimpleClientset(claim, node), namespace: "shop", claim: "data", out: &out}
+				s := synchronySwitch{api: fake.NewSimpleClientset(claim), namespace: "shop", claim: "data", out: &out}
 				s.list = func(context.Context, string) ([]inventory.Volume, error) {
 					defer func() { states = states[min(1, len(states)-1):] }()
 					return []inventory.Volume{volumeThatIs(states[0])}, nil

@@ -1,4 +1,4 @@
-// Command trial is the container of the trial pod (node/trial). rookery carries it with it (cmd/rookery/trial).
+// Command trial is the container of the trial pod (node/trial). rookery carries it with it (cmd/rookery/embedded).
 package main
 
 import (

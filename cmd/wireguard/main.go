@@ -1,5 +1,5 @@
 // Command wireguard is userspace WireGuard, for kernels that have none. `rookery wireguard` becomes this program, which
-// it carries with it (cmd/rookery/wireguard).
+// it carries with it (cmd/rookery/embedded).
 package main
 
 import (

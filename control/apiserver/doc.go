@@ -8,8 +8,8 @@
 // and the allocation of Service addresses and ports by compare-and-set keys.
 //
 // It leaves TLS and the listening to package peer, storage of objects to
-// control/apiserver/kubestore, and the running of controllers to the rooms above, which
-// reach it through [Server.ClientConfig] and [Server.Informers] like any other
+// control/apiserver/kubestore, and the running of controllers to control/controller, which
+// reaches it through [Server.ClientConfig] and [Server.Informers] like any other
 // client: every write is authenticated, authorized and admitted.
 //
 // See docs/design/api.md for the filters and the start order.

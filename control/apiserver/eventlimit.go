@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// leastEventBytes are some 1,500 Events. A large cluster may have podBytes for each pod: twice those of its start.
+	// leastEventBytes are some 1,500 Events. A large cluster may have eventBytesPerPod for each pod: twice those of its start.
 	leastEventBytes, eventBytesPerPod = 1 << 20, 8 << 10
 	// eventTrimPause is the time between two counts, while Events change.
 	eventTrimPause = 10 * time.Second
@@ -23,7 +23,8 @@ const (
 	eventTrimBatch = 256
 )
 
-// eventLimiter deletes the Events that are too many.
+// eventLimiter runs on the leader, and deletes the Events that are too many. Every peer has all Events in memory, and a
+// busy hour would leave tens of thousands. The store expires them after an hour.
 type eventLimiter struct {
 	Store raftstore.Store
 	// Events and Pods are what their keys begin with.

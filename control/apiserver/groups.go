@@ -9,7 +9,9 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/discovery"
 )
 
-// groupList is the list of groups. Its methods, and those of its parts, may be called concurrently.
+// groupList is the list of API groups at /apis. A group's versions may be built in, defined by users, or served by
+// extension servers.
+// Its methods, and those of its parts, may be called concurrently.
 type groupList struct {
 	served discovery.GroupManager
 

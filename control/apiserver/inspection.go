@@ -21,7 +21,8 @@ import (
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 )
 
-// inspection passes requests on to agents.
+// inspection serves a container's processes, its log with the streams apart, and an image of it, as subresources of
+// pods. It passes authorized requests on to the pod's peer.
 type inspection struct {
 	// Client has the server's own rights.
 	Client kubernetes.Interface

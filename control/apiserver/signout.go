@@ -65,9 +65,6 @@ func (s *Server) StillAccepted() string {
 		case p.Faulty:
 			warnings = append(warnings, fmt.Sprintf(
 				"%s cannot do its work: it may let the session read until it is repaired.", p.Name))
-		case p.OtherVersion:
-			warnings = append(warnings, fmt.Sprintf(
-				"%s runs another version: if that is too old to end sessions, it accepts this one until it is upgraded.", p.Name))
 		}
 	}
 	return strings.Join(warnings, " ")

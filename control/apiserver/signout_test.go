@@ -15,8 +15,6 @@ import (
 	"testing"
 	"time"
 
-	jose "gopkg.in/go-jose/go-jose.v2"
-	"gopkg.in/go-jose/go-jose.v2/jwt"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -167,30 +165,6 @@ func TestAWatchEndsWhenItsSessionExpires(t *testing.T) {
 	b.session(http.MethodGet, token, http.StatusUnauthorized, nil)
 }
 
-// The token of a peer of an older version has no ID.
-func TestSignOutOfAnOlderSession(t *testing.T) {
-	t.Parallel()
-	p := start(t, raftstore.NewMemory())
-	b := tab{t, p.listen(t).Host}
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: p.tokenKeys()[0]}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	older := func(lasts time.Duration) string {
-		token, err := jwt.Signed(signer).Claims(map[string]any{
-			"iss": "https://rookery.io/session", "sub": "ann", "use": "session", "exp": time.Now().Add(lasts).Unix(),
-		}).CompactSerialize()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return token
-	}
-	token := older(time.Hour)
-	b.session(http.MethodDelete, token, http.StatusOK, nil)
-	b.session(http.MethodGet, token, http.StatusUnauthorized, nil)
-	b.session(http.MethodGet, older(2*time.Hour), http.StatusOK, nil)
-}
-
 // unwritable is a store without quorum for writes.
 type unwritable struct {
 	raftstore.Store
@@ -210,15 +184,14 @@ func TestSignOutSaysWhatItCouldNotDo(t *testing.T) {
 	p := start(t, store, func(c *apiserver.Config) {
 		c.ConsolePeers = func() []apiserver.ConsolePeer {
 			return []apiserver.ConsolePeer{
-				{Name: "h1", Self: true, Alive: true}, {Name: "h2"}, {Name: "h3", Alive: true, OtherVersion: true},
+				{Name: "h1", Self: true, Alive: true}, {Name: "h2"},
 			}
 		}
 	})
 	b := tab{t, p.listen(t).Host}
 	var ended apiserver.SessionEnded
 	b.session(http.MethodDelete, p.sessionToken(t, authentication.Session, time.Hour, "ann"), http.StatusOK, &ended)
-	if w := ended.Warning; strings.Contains(w, "h1") || !strings.Contains(w, "h2 does not answer") ||
-		!strings.Contains(w, "h3 runs another") {
+	if w := ended.Warning; strings.Contains(w, "h1") || !strings.Contains(w, "h2 does not answer") {
 		t.Errorf("the warning: %q", w)
 	}
 

@@ -18,7 +18,7 @@ import (
 // answerTime is how long the leader may take to look at a new Checkpoint. That covers an election.
 const answerTime = 30 * time.Second
 
-// ErrUnanswered is that the leader does not look at a Checkpoint, as one of a version without them does not.
+// ErrUnanswered reports that the leader has not looked at a Checkpoint in time.
 var ErrUnanswered = errors.New("the leader has not armed Checkpoint")
 
 // Arm arms a Checkpoint of one name in each namespace in which the workloads have replicated volumes, and returns
@@ -26,12 +26,9 @@ var ErrUnanswered = errors.New("the leader has not armed Checkpoint")
 //
 // It is called before anything is changed, and may be repeated until [Client.Close]. After that, another update needs
 // another name. If a volume cannot be snapshotted now, that is the error, and what this call has armed is deleted.
-func (c *Client) Arm(ctx context.Context, name, by string, workloads []Workload, claims ...Ref) ([]Ref, error) {
-	return c.ArmAs(ctx, func(*Checkpoint) {}, name, by, workloads, claims...)
-}
-
-// ArmAs is [Client.Arm], with each Checkpoint amended before it is created.
-func (c *Client) ArmAs(ctx context.Context, amend func(*Checkpoint), name, by string, workloads []Workload,
+//
+// amend changes each Checkpoint before it is created.
+func (c *Client) Arm(ctx context.Context, amend func(*Checkpoint), name, by string, workloads []Workload,
 	claims ...Ref) ([]Ref, error) {
 	wanted, err := c.draft(ctx, name, by, workloads, claims)
 	if err != nil {
@@ -136,8 +133,7 @@ func (c *Client) awaitArmed(ctx context.Context, ref Ref) (covers bool, err erro
 			return false, ctx.Err()
 		}
 	}
-	return false, fmt.Errorf("%w %s within %s: `rookery status` says what is wrong, "+
-		"and `rookery peers` whether it runs an earlier version", ErrUnanswered, ref, answerTime)
+	return false, fmt.Errorf("%w %s within %s: `rookery status` says what is wrong", ErrUnanswered, ref, answerTime)
 }
 
 // Close says that the update is over. A Checkpoint that was taken stays until it expires, and so does one that could

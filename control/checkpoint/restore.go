@@ -25,13 +25,10 @@ var (
 // once: a further call waits for that restore, and changes nothing.
 //
 // After an error other than [ErrGone] and [ErrRefused] the restore may go on: call Restore again.
-func (c *Client) Restore(ctx context.Context, refs []Ref) (kept []string, err error) {
-	return c.RestoreUnattended(ctx, refs, "")
-}
-
-// RestoreUnattended is [Client.Restore] for the groups that a policy restores. It is [ErrGone] if there is none.
-func (c *Client) RestoreUnattended(ctx context.Context, refs []Ref, policy Policy) (kept []string, err error) {
-	id, err := c.requestRestore(ctx, refs, policy)
+//
+// A policy selects the groups to restore; "" selects all. The error is [ErrGone] if it selects none.
+func (c *Client) Restore(ctx context.Context, refs []Ref, policy Policy) (kept []string, err error) {
+	id, err := c.RequestRestore(ctx, refs, policy)
 	if err != nil {
 		return nil, err
 	}
@@ -46,33 +43,12 @@ func (c *Client) RestoreUnattended(ctx context.Context, refs []Ref, policy Polic
 	return slices.Compact(kept), nil
 }
 
-// RestoreData puts the groups of some claims back, or without claims all that have not gone back, and leaves the
-// versions as they are. The leader stops and starts the pods, also if ctx ends. The results are those of [Client.Restore].
-func (c *Client) RestoreData(ctx context.Context, ref Ref, claims []string) (kept []string, err error) {
-	request, busy := Request{ID: rand.Text(), Claims: claims, DataOnly: true, Release: true}, false
-	err = c.Change(ctx, ref, func(cp *Checkpoint) bool {
-		busy = !cp.Restorable() || cp.Asks() || cp.Undoing()
-		cp.Spec.Restore = &request
-		return !busy
-	})
-	if err != nil {
-		return nil, fmt.Errorf("ask for the restore of Checkpoint %s: %w", ref, err)
-	} else if busy {
-		return nil, inUse(ref)
-	}
-	return c.awaitHeld(ctx, ref, request.ID)
-}
-
 func inUse(ref Ref) error {
 	return fmt.Errorf("%w: another restore of Checkpoint %s has come first: see `rookery status`", ErrRefused, ref)
 }
 
 // RequestRestore is the first half of [Client.Restore]. It does not wait, and returns the ID that the [Answer] will have.
-func (c *Client) RequestRestore(ctx context.Context, refs []Ref) (id string, err error) {
-	return c.requestRestore(ctx, refs, "")
-}
-
-func (c *Client) requestRestore(ctx context.Context, refs []Ref, policy Policy) (id string, err error) {
+func (c *Client) RequestRestore(ctx context.Context, refs []Ref, policy Policy) (id string, err error) {
 	request, err := c.request(ctx, refs)
 	if err != nil {
 		return "", err

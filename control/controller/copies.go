@@ -25,11 +25,10 @@ type Copies interface {
 	Snapshots(ctx context.Context, peer, name string) ([]volume.Snapshot, error)
 	// Room is how many bytes more of volumes a peer's disk has room for.
 	Room(ctx context.Context, peer string) (int64, error)
-}
-
-// reporter is a [Copies] that knows which snapshots count. Of another one the newest do.
-type reporter interface {
+	// Heads is what a peer holds of some volumes.
 	Heads(ctx context.Context, peer string, names []string) (lifecycle.Report, error)
+	// Used is how many bytes the volumes of a peer take, by name.
+	Used(ctx context.Context, peer string) (map[string]int64, error)
 }
 
 // absent is how long a peer that has a copy may be away until another one gets it.
@@ -51,7 +50,6 @@ func VolumePeers(nodes []*corev1.Node, members map[string]Member, settled bool, 
 		peer := peers[n.Name]
 		peer.Dead = member && n.Annotations[fence.Annotation] != "" && (m.Liveness == Dead || m.Liveness == Unknown && settled)
 		peer.Cordoned, peer.Pools = n.Spec.Unschedulable, volume.PoolsOf(n)
-		peer.NoJournal = !slices.Contains(n.Status.DeclaredFeatures, volume.SynchronousFeature)
 		for _, c := range n.Status.Conditions {
 			if c.Type == corev1.NodeReady {
 				peer.Ready = peer.Alive && c.Status == corev1.ConditionTrue
@@ -169,17 +167,11 @@ func (s *steward) inquire(ctx context.Context, actions []lifecycle.Action) bool 
 	return rooms || len(names) > 0
 }
 
-// meter is a [Copies] that knows how many bytes a peer's volumes take, by name.
-type meter interface {
-	Used(ctx context.Context, peer string) (map[string]int64, error)
-}
-
 // used asks the primaries of the volumes without a size limit what these take. One that is silent has small ones.
 func (s *steward) used(ctx context.Context) map[string]int64 {
-	copies, measures := s.cfg.Copies.(meter)
 	names, all := map[string][]string{}, map[string]int64{}
 	for _, r := range s.view.Records {
-		if measures && r.Size == 0 && r.Made && !r.Local && s.view.Peers[r.Primary()].Alive {
+		if s.cfg.Copies != nil && r.Size == 0 && r.Made && !r.Local && s.view.Peers[r.Primary()].Alive {
 			names[r.Primary()] = append(names[r.Primary()], r.Name)
 		}
 	}
@@ -187,7 +179,7 @@ func (s *steward) used(ctx context.Context) map[string]int64 {
 	var mu sync.Mutex
 	for peer, volumes := range names {
 		asking.Go(func() {
-			if used, err := copies.Used(ctx, peer); err == nil {
+			if used, err := s.cfg.Copies.Used(ctx, peer); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				for _, name := range volumes {
@@ -200,16 +192,11 @@ func (s *steward) used(ctx context.Context) map[string]int64 {
 	return all
 }
 
-func (e *env) heads(ctx context.Context, peer string, names []string) (report lifecycle.Report) {
-	var err error
-	switch copies := e.cfg.Copies.(type) {
-	case nil:
+func (e *env) heads(ctx context.Context, peer string, names []string) lifecycle.Report {
+	if e.cfg.Copies == nil {
 		return lifecycle.Report{Failed: true}
-	case reporter:
-		report, err = copies.Heads(ctx, peer, names)
-	default:
-		report, err = volume.NewestHeads(ctx, peer, names, e.cfg.Copies.Snapshots)
 	}
+	report, err := e.cfg.Copies.Heads(ctx, peer, names)
 	if report.Failed = err != nil; err != nil {
 		e.logger.Warn("a peer does not say what it has of volumes", "peer", peer, "err", err)
 	}

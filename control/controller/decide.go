@@ -206,11 +206,7 @@ func wanted(node *corev1.Node, conditions []corev1.NodeCondition) []corev1.Taint
 	default: // False, or not said yet
 		add(corev1.TaintNodeNotReady, corev1.TaintEffectNoSchedule, corev1.TaintEffectNoExecute)
 	}
-	// Pressure only makes a peer the last choice. One of an earlier version would reject the pods that it gets then.
-	pressure := corev1.TaintEffectNoSchedule
-	if slices.Contains(node.Status.DeclaredFeatures, placement.PressureFeature) {
-		pressure = corev1.TaintEffectPreferNoSchedule
-	}
+	const pressure = corev1.TaintEffectPreferNoSchedule // it only makes a peer the last choice
 	for _, p := range [...]struct {
 		kind   corev1.NodeConditionType
 		key    string

@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/node/fence"
-	"github.com/rundigitalplatform/rookery/node/placement"
 )
 
 // testNode reads "name ready=True mem=True cordoned taint=key:Effect …".
@@ -28,8 +27,6 @@ func testNode(t *testing.T, text string) *corev1.Node {
 		switch {
 		case key == "foreign":
 			node.Status.NodeInfo.KubeletVersion = "kwok-v0.8.0"
-		case key == "admits":
-			node.Status.DeclaredFeatures = []string{placement.PressureFeature}
 		case key == "cordoned":
 			node.Spec.Unschedulable = true
 		case key == "taint":
@@ -90,10 +87,9 @@ func TestDecide(t *testing.T) {
 		{"made by another program, not ready", "a+ b+ c+", "x foreign ready=False", notReady},
 		{"cordoned", "a+ b+ c+", "b ready=True cordoned", "taints=~/unschedulable:NoSchedule"},
 		{"uncordoned", "a+ b+ c+", "b ready=True taint=~/unschedulable:NoSchedule", "taints="},
-		{"pressure", "b+", "b admits ready=True disk=True", "taints=~/disk-pressure:PreferNoSchedule"},
-		{"pressure, upgraded", "b+", "b admits ready=True disk=True taint=~/disk-pressure:NoSchedule", "taints=~/disk-pressure:PreferNoSchedule"},
-		{"pressure cured", "b+", "b admits ready=True disk=False taint=~/disk-pressure:PreferNoSchedule", "taints="},
-		{"pressure on an earlier version", "a+ b+ c+", "b ready=True mem=True", "taints=~/memory-pressure:NoSchedule"},
+		{"pressure", "b+", "b ready=True disk=True", "taints=~/disk-pressure:PreferNoSchedule"},
+		{"pressure, upgraded", "b+", "b ready=True disk=True taint=~/disk-pressure:NoSchedule", "taints=~/disk-pressure:PreferNoSchedule"},
+		{"pressure cured", "b+", "b ready=True disk=False taint=~/disk-pressure:PreferNoSchedule", "taints="},
 		{"pressure over", "a+ b+ c+", "b ready=True mem=False taint=~/memory-pressure:NoSchedule", "taints="},
 		{"the trial pod has failed", "a+ b+ c+", "b ready=True trial=True", "taints=rookery.io/trial-pod-failed:NoSchedule"},
 		{"and passed", "a+ b+ c+", "b ready=True taint=rookery.io/trial-pod-failed:NoSchedule", "taints="},

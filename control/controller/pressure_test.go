@@ -1,7 +1,6 @@
 package controller_test
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
@@ -10,7 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/internal/testing/bubble"
-	"github.com/rundigitalplatform/rookery/node/placement"
 )
 
 // Pods keep off a peer under pressure even if they prefer it, unless no other suits them.
@@ -22,8 +20,7 @@ func testAPeerUnderPressureIsTheLastChoice(t *testing.T) {
 	c := newCluster(t)
 	defer c.term()()
 	nodes := c.admin.CoreV1().Nodes()
-	short := fmt.Appendf(nil, `{"status": {"declaredFeatures": [%q], "conditions": [{"type": "DiskPressure", "status": "True"}]}}`,
-		placement.PressureFeature)
+	short := []byte(`{"status": {"conditions": [{"type": "DiskPressure", "status": "True"}]}}`)
 	c.eventually("b is tainted", func() bool {
 		b, err := nodes.Patch(t.Context(), "b", types.StrategicMergePatchType, short, metav1.PatchOptions{}, "status")
 		return err == nil && slices.ContainsFunc(b.Spec.Taints, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeDiskPressure })

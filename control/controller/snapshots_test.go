@@ -19,6 +19,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // holders are peers that all have one snapshot of everything.
@@ -190,3 +191,13 @@ func TestSnapshots(t *testing.T) {
 		t.Errorf("it has made %d snapshots, the first is %s", len(all.Items), all.Items[0].Name)
 	}
 }
+
+func (h holders) Heads(_ context.Context, _ string, names []string) (lifecycle.Report, error) {
+	report := lifecycle.Report{Heads: map[string]lifecycle.Position{}}
+	for _, name := range names {
+		report.Heads[name] = lifecycle.Position{Snapshot: h.Snapshot.ID}
+	}
+	return report, nil
+}
+
+func (h holders) Used(context.Context, string) (map[string]int64, error) { return nil, nil }

@@ -9,26 +9,15 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/internal/pointers"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/operation/executor"
 )
 
-// Prepare has the replicated volumes of pods copied to a node that can take them, before the pods are evicted. It says
-// why some must not be evicted yet, also with an error, and is called until none waits. A pod that no node can take
-// does not wait for a copy. state has the pods of all nodes. It takes no lock.
-func (s Scope) Prepare(ctx context.Context, api kubernetes.Interface, state State, pods []types.UID) (
-	waits map[types.UID]string, failures error) {
-	waits = map[types.UID]string{}
-	return waits, executor.Once(ctx, api, func(ctx context.Context, run *executor.Run) error {
-		_, err := s.copyAhead(ctx, run, state, pods, waits)
-		return err
-	})
-}
-
-// copyAhead is the step of [Scope.Prepare]. It adds to waits, and returns the pods that wait only for their copies.
+// copyAhead has the replicated volumes of pods copied to a node that can take them, before the pods are evicted. It
+// adds to waits why some pods must not be evicted yet, and returns those that wait only for their copies. It is called
+// until none waits. A pod that no node can take does not wait for a copy. state has the pods of all nodes.
 func (s Scope) copyAhead(ctx context.Context, run *executor.Run, state State, pods []types.UID, waits map[types.UID]string) (
 	copying []types.UID, failures error) {
 	for _, g := range s.groups(state, pods) {
@@ -46,11 +35,7 @@ func (s Scope) copyAhead(ctx context.Context, run *executor.Run, state State, po
 	return copying, failures
 }
 
-// CallOff ends the moves of the volumes that some pods still use, after a drain that has not evicted these.
-func (s Scope) CallOff(ctx context.Context, api kubernetes.Interface, state State, pods []types.UID) error {
-	return executor.Once(ctx, api, func(ctx context.Context, run *executor.Run) error { return s.callOff(ctx, run, state, pods) })
-}
-
+// callOff ends the moves of the volumes that some pods still use, after a drain that has not evicted these.
 func (s Scope) callOff(ctx context.Context, run *executor.Run, state State, pods []types.UID) (failures error) {
 	for _, g := range s.groups(state, pods) {
 		failures = errors.Join(failures, g.retarget(ctx, run, ""))

@@ -42,8 +42,6 @@ type Report struct {
 	Pods     []Pod    `json:"pods"`
 	Volumes  []Volume `json:"volumes"`
 	Warnings []string `json:"warnings,omitempty"`
-	// OldLeader names a leader whose version evicts nothing. [Look] leaves it to its caller.
-	OldLeader string `json:"oldLeader,omitempty"`
 }
 
 // Pod is one that is still on the node.
@@ -61,13 +59,9 @@ type Pod struct {
 	Loses string `json:"loses,omitempty"`
 }
 
-// Read is [Look] at what the API has now, but for devices.
-func Read(ctx context.Context, api kubernetes.Interface, node *v1.Node, request *Request) (Report, error) {
-	return ReadWith(ctx, api, node, request, nil)
-}
-
-// ReadWith is [Read] whose plan knows where pods could have the devices of their ResourceClaims. devices may be nil.
-func ReadWith(ctx context.Context, api kubernetes.Interface, node *v1.Node, request *Request,
+// Read is [Look] at what the API has now. devices says where pods could have the devices of their ResourceClaims, and
+// may be nil.
+func Read(ctx context.Context, api kubernetes.Interface, node *v1.Node, request *Request,
 	devices func(context.Context, typedresource.ResourceV1Interface, []*v1.Pod) (placement.Devices, error)) (Report, error) {
 	var all, wanted metav1.ListOptions
 	if request != nil { // only a plan asks what runs elsewhere

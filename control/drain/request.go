@@ -34,7 +34,7 @@ type Request struct {
 	Delete   bool   `json:"delete,omitempty"`
 	// Cancelled: the leader calls off what is left, and removes the request. The Node stays cordoned.
 	Cancelled bool `json:"cancelled,omitempty"`
-	// Accepted: a leader has seen it. One of an older version does not.
+	// Accepted: a leader has seen it.
 	Accepted bool `json:"accepted,omitempty"`
 	// Refused says why the last eviction of a pod has failed, or was put off. It is tried again. A volume without pods
 	// is listed if it waits for a program.

@@ -106,7 +106,7 @@ func (s steps) advance(ctx context.Context, run *executor.Run) error {
 	if failures != nil {
 		return failures
 	}
-	report, err := Read(ctx, s.api, node, request) // state is too old to end by
+	report, err := Read(ctx, s.api, node, request, nil) // state is too old to end by
 	if err != nil {
 		return err
 	}

@@ -4,8 +4,7 @@
 // the settings for a handful of machines: replicas spread evenly over peers
 // even when they ask for no resources, and a pod that found no place is tried
 // again within a second. Pods that share a replicated volume are put on one peer,
-// and pods start where their volumes are ([place]). Pods with options keep off
-// peers that are too old for them ([version]), and no pod joins a ResourceClaim
+// and pods start where their volumes are ([place]). No pod joins a ResourceClaim
 // from which it would be evicted ([taintedClaims]). A peer under resource
 // pressure is the last choice ([pressure]).
 //

@@ -38,7 +38,7 @@ func TestAPodGoesToAPeerOfItsLAN(t *testing.T) {
 		{home, `{"devices": [{"name": "wlan0", "subnets": ["192.168.1.0/24"], "wireless": true}]}`, "", 0},
 		{home, `{"devices": [{"name": "eth0", "subnets": ["192.168.2.0/24"]}]}`, "is not on the LAN 192.168.1.0/24", 0},
 		{home, `{"withheld": true}`, "", fwk.MaxScore},
-		{home, ``, "too old", 0},
+		{home, ``, "has not reported", 0},
 		{iot, `{"devices": [{"name": "eth0", "subnets": ["192.168.1.0/24"]}]}`, "", fwk.MaxScore},
 		{iot, `{"devices": [{"name": "iot", "subnets": ["10.20.0.0/24"]}]}`, "", fwk.MaxScore},
 		{iot, `{"devices": [{"name": "end0"}]}`, "has no connected device eth0", 0},

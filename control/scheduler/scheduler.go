@@ -107,7 +107,7 @@ func scheduleWith(
 	sched, err := scheduler.New(ctx, client, view, nil, profile.NewRecorderFactory(broadcaster),
 		scheduler.WithProfiles(profiles...),
 		scheduler.WithFrameworkOutOfTreeRegistry(frameworkruntime.Registry{
-			localityName: newLocality, destinationName: newDestination, versionName: newVersion, layersName: newLayers,
+			localityName: newLocality, destinationName: newDestination, layersName: newLayers,
 			taintedClaimsName: newTaintedClaims, pressureName: newPressure, guestsName: newGuests, lanName: newLAN,
 		}),
 		scheduler.WithKubeConfig(restConfig),
@@ -185,7 +185,7 @@ func settings() ([]config.KubeSchedulerProfile, error) {
 		// It comes first, because a pod is told only of the first filter that refuses a node.
 		locality := config.Plugin{Name: localityName, Weight: localityWeight}
 		p.Plugins.MultiPoint.Enabled = slices.Insert(p.Plugins.MultiPoint.Enabled, 0, locality,
-			config.Plugin{Name: destinationName, Weight: destinationWeight}, config.Plugin{Name: versionName},
+			config.Plugin{Name: destinationName, Weight: destinationWeight},
 			config.Plugin{Name: layersName, Weight: layersWeight}, config.Plugin{Name: taintedClaimsName},
 			config.Plugin{Name: pressureName, Weight: pressureWeight}, config.Plugin{Name: guestsName},
 			config.Plugin{Name: lanName, Weight: lanWeight})

@@ -67,8 +67,8 @@ func (a *Announcer) elect(own []netip.Prefix) (duties, error) {
 	return d, nil
 }
 
-// preferWired returns the wired candidates, if there are any. Beside a candidate of an earlier version, which does not
-// tell them apart, it returns all: both must choose the same.
+// preferWired returns the wired candidates, if there are any. It returns all candidates while one has not announced
+// its medium.
 func preferWired(candidates []string, peers []Peer) []string {
 	var wired []string
 	for _, p := range peers {

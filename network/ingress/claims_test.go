@@ -59,9 +59,9 @@ func TestSecondNamespaceGetsNothingOfTheFirst(t *testing.T) {
 		all[0].CreationTimestamp = metav1.Unix(1000, 0)
 		ledger := hosts.Ledger{}.Next(claimsOf(all[:1]), false).Next(claimsOf(all), false)
 		for name, holders := range map[string]*hosts.Holders{
-			"alone":   hosts.Decide(ledger, func(a, b string) bool { return a == b }),
-			"shared":  hosts.Decide(ledger, func(a, b string) bool { return a == b || a == "first" }),
-			"updated": hosts.Decide(hosts.Ledger{}.Next(claimsOf(all), true), func(a, b string) bool { return a == b }),
+			"alone":   hosts.Site{}.Decide(ledger, func(a, b string) bool { return a == b }),
+			"shared":  hosts.Site{}.Decide(ledger, func(a, b string) bool { return a == b || a == "first" }),
+			"updated": hosts.Site{}.Decide(hosts.Ledger{}.Next(claimsOf(all), true), func(a, b string) bool { return a == b }),
 		} {
 			got, problems := answerTo(all, holders, tt.request)
 			want, told := tt.shared, slices.ContainsFunc(problems, func(p problem) bool { return strings.Contains(p.message, sharing.Annotation) })

@@ -55,7 +55,7 @@ func orderedBy(ingresses []*networkingv1.Ingress, gateways []gateway.Merged, own
 		}
 	}
 	for _, g := range gateways {
-		for _, o := range gateway.OrdersWith(g, own, byDNS) {
+		for _, o := range gateway.Orders(g, own, byDNS) {
 			all = append(all, certificateOrder{of: o.Of, to: certRef{o.Secret.Namespace, o.Secret.Name}, hosts: []string{o.Host}, why: o.Why})
 		}
 	}

@@ -49,7 +49,7 @@ spec:
 		false: "mixed[own.test] ours[*.own.test] 3 refused",
 		true:  "mixed[own.test pay.bank.test] wild[*.bank.test] listener[pay.bank.test] ours[*.own.test] 0 refused",
 	} {
-		wanted, refused := certificatesOf(allowed(asked, hosts.Decide(ledger, func(_, _ string) bool { return shared }).Certify))
+		wanted, refused := certificatesOf(allowed(asked, hosts.Site{}.Decide(ledger, func(_, _ string) bool { return shared }).Certify))
 		got := ""
 		for _, c := range wanted {
 			got += fmt.Sprintf("%s%v ", c.name, c.hosts)

@@ -56,11 +56,7 @@ type Peer struct {
 	// Alive false withdraws the route, so that senders get an error at once
 	// instead of silence. The rest is kept for its return.
 	Alive bool
-	// Mirrors: it sends probes back, which earlier versions do not.
-	Mirrors bool
-	// TunnelsClients: it has the tunnel for clients of published ports, which earlier versions have not.
-	TunnelsClients bool
-	// AnswersDNS: its daemon runs, and answers other peers' pods, which earlier versions do not.
+	// AnswersDNS: its daemon runs, and answers other peers' pods.
 	AnswersDNS bool
 
 	allowed []netip.Prefix // see [Overlay.allowedIPs]
@@ -320,8 +316,6 @@ func (o *Overlay) set(p Peer) error {
 	old := o.peers[p.Name]
 	p.allowed, p.via = o.allowedIPs(p), o.nextHop(p).Endpoint
 	p.Port = cmp.Or(p.Port, old.Port, uint16(o.cfg.Port))
-	// Earlier versions send to the port that they have themselves, until they hear from another.
-	p.HiddenFrom = p.HiddenFrom || !p.TunnelsClients && int(p.Port) != o.cfg.Port
 	if p.Started.IsZero() { // its daemon has just begun and will say, or its kernel has WireGuard now
 		p.Started = old.Started
 	}

@@ -198,9 +198,8 @@ func (k *Keeper) set(ctx context.Context, leaving departures) error {
 		peers = append(peers, overlay.Peer{
 			Name: r.Name, Endpoint: at, Other: r.OtherAddress, PodCIDRs: settings.PeerCIDRs(r.PodCIDR),
 			WireGuardKey: overlay.Key(key), Port: m.WireGuardPort,
-			Started: m.WireGuardStarted, Alive: routed[r.Name], Mirrors: r.Forms >= cluster.MirroredProbes,
+			Started: m.WireGuardStarted, Alive: routed[r.Name], AnswersDNS: m.State.Up(),
 			Hidden: hidden, HiddenFrom: k.cfg.Meeting(r.Name).Undialled != "",
-			TunnelsClients: r.Forms >= cluster.TunnelledClients, AnswersDNS: m.State.Up() && !r.PredatesRestarts(),
 		})
 	}
 	err = errors.Join(k.cfg.Network.SetAddress(ctx, k.cfg.Underlay()), k.cfg.Network.Use(ctx, k.cfg.Records.Backend()),

@@ -205,29 +205,6 @@ func TestExceeded(t *testing.T) {
 	}
 }
 
-func TestRefuses(t *testing.T) {
-	memory, disk := []v1.NodeConditionType{v1.NodeMemoryPressure}, []v1.NodeConditionType{v1.NodeDiskPressure}
-	for _, tt := range []struct {
-		conditions []v1.NodeConditionType
-		spec       string
-		bestEffort bool
-		want       string
-	}{
-		{nil, "containers: [{name: a}]", true, ""},
-		{memory, "containers: [{name: a}]", false, ""},
-		{memory, "containers: [{name: a}]", true, "The node had condition: [MemoryPressure]. "},
-		{memory, "{containers: [{name: a}], tolerations: [{key: node.kubernetes.io/memory-pressure, operator: Exists, effect: NoSchedule}]}", true, ""},
-		{memory, "{containers: [{name: a}], tolerations: [{key: node.kubernetes.io/disk-pressure, operator: Exists}]}", true, "The node had condition: [MemoryPressure]. "},
-		{disk, "{containers: [{name: a}], tolerations: [{operator: Exists}]}", false, "The node had condition: [DiskPressure]. "},
-		{disk, "{priority: 2000000000, containers: [{name: a}]}", true, ""},
-		{append(disk, memory...), "containers: [{name: a}]", false, "The node had condition: [DiskPressure MemoryPressure]. "},
-	} {
-		if have, refused := Refuses(tt.conditions, podOf(t, "p", tt.spec), tt.bestEffort); have != tt.want || refused != (have != "") {
-			t.Errorf("%v %s: %q %v", tt.conditions, tt.spec, have, refused)
-		}
-	}
-}
-
 // The machine as proc(5) shows it, and what is missing of it.
 func TestMachine(t *testing.T) {
 	dir := t.TempDir()

@@ -159,28 +159,3 @@ func quantity(s Signal, n int64) string {
 	}
 	return resource.NewQuantity(n, format).String()
 }
-
-// Refuses says whether a pod may not begin on a Node with these conditions, and why: only
-// memory is short and it requests some, or tolerates that, or it is critical, then it may.
-//
-// Deprecated: pressure keeps no pod out. The scheduler prefers other peers.
-func Refuses(conditions []v1.NodeConditionType, pod *v1.Pod, bestEffort bool) (string, bool) {
-	if len(conditions) == 0 || Critical(pod) {
-		return "", false
-	}
-	if len(conditions) == 1 && conditions[0] == v1.NodeMemoryPressure {
-		taint := v1.Taint{Key: v1.TaintNodeMemoryPressure, Effect: v1.TaintEffectNoSchedule}
-		if !bestEffort || slices.ContainsFunc(pod.Spec.Tolerations, func(t v1.Toleration) bool { return tolerates(t, taint) }) {
-			return "", false
-		}
-	}
-	return fmt.Sprintf("The node had condition: %v. ", conditions), true
-}
-
-// tolerates is for a taint without a value.
-func tolerates(t v1.Toleration, taint v1.Taint) bool {
-	if t.Effect != "" && t.Effect != taint.Effect || t.Key != "" && t.Key != taint.Key {
-		return false
-	}
-	return t.Operator == v1.TolerationOpExists || t.Key != "" && t.Value == taint.Value
-}

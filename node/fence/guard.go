@@ -97,7 +97,7 @@ func Watch(ctx context.Context, m Machine, log *slog.Logger) error {
 func stop(m Machine, o Order) (err error) {
 	for _, group := range o.Groups {
 		err = errors.Join(err, unplug(m, o, group)) // first: its processes lead to its network
-		if o.Pausable[group] == "" || pauserOf(m).Pause(group) != nil {
+		if o.Pausable[group] == "" || m.Pause(group) != nil {
 			_, unkilled := m.Kill(group)
 			err = errors.Join(err, unkilled)
 		}
@@ -121,7 +121,7 @@ func undoLatePause(m Machine, earlier Order) error {
 		switch {
 		case o.Pausable[group] != "":
 		case m.Uptime() < o.Until:
-			err = errors.Join(err, pauserOf(m).Resume(group, o.Until))
+			err = errors.Join(err, m.Resume(group, o.Until))
 		default:
 			_, unkilled := m.Kill(group)
 			err = errors.Join(err, unkilled)
@@ -129,18 +129,3 @@ func undoLatePause(m Machine, earlier Order) error {
 	}
 	return err
 }
-
-func pauserOf(m Machine) Pauser {
-	switch m := m.(type) {
-	case Pauser:
-		return m
-	case *watched:
-		return pauserOf(m.Machine)
-	}
-	return noPauser{}
-}
-
-type noPauser struct{}
-
-func (noPauser) Pause(string) error                 { return errors.ErrUnsupported }
-func (noPauser) Resume(string, time.Duration) error { return nil }

@@ -299,7 +299,7 @@ func (l *Lease) enforce(o Order, renewed bool) error {
 	var err error
 	for _, group := range slices.Sorted(maps.Keys(before)) {
 		if running || o.Pausable[group] == "" { // each time: the guard may have acted late on the order before
-			err = errors.Join(err, pauserOf(l.cfg.Machine).Resume(group, o.Until))
+			err = errors.Join(err, l.cfg.Machine.Resume(group, o.Until))
 		}
 	}
 	if paused && (running || len(o.Pausable) < len(before)) {

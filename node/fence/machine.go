@@ -24,6 +24,11 @@ type Machine interface {
 	Uptime() time.Duration
 	// Sleep returns at an Uptime, also if the machine has slept past it, or when ctx ends.
 	Sleep(ctx context.Context, until time.Duration) error
+	// Pause freezes a group, and all that begins in it later. It does not wait: a process that is in the kernel
+	// runs none of its own code again. Pause and Resume are idempotent.
+	Pause(group string) error
+	// Resume thaws a group, unless the Uptime has reached until.
+	Resume(group string, until time.Duration) error
 	// Order is what was told last. The error is [fs.ErrNotExist] if there is nothing to guard.
 	Order() (Order, error)
 	// Tell replaces the order, and makes sure that a guard runs, which outlives this program.
@@ -33,15 +38,6 @@ type Machine interface {
 	// Kill ends all that runs in a control group, and nothing begins there any more: a pod that may run again gets
 	// another one. left is how many processes it found; a group that is gone has none.
 	Kill(group string) (left int, err error)
-}
-
-// Pauser is a [Machine] that can stop a control group without ending its processes. Both methods are idempotent.
-type Pauser interface {
-	// Pause freezes a group, and all that begins in it later. It does not wait: a process that is in the kernel
-	// runs none of its own code again.
-	Pause(group string) error
-	// Resume thaws a group, unless the Uptime has reached until.
-	Resume(group string, until time.Duration) error
 }
 
 // Order is what a daemon leaves to the guard. Times are as [Machine.Uptime].

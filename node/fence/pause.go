@@ -127,7 +127,7 @@ func (l *Lease) keepPaused(ctx context.Context) {
 		}
 		var err error
 		for _, group := range slices.Sorted(maps.Keys(o.Pausable)) {
-			err = errors.Join(err, pauserOf(l.cfg.Machine).Pause(group))
+			err = errors.Join(err, l.cfg.Machine.Pause(group))
 		}
 		err = errors.Join(err, undoLatePause(l.cfg.Machine, o))
 		if guard, is := l.cfg.Machine.(Isolator); is && len(o.Folders) > 0 && told != o.Until {

@@ -35,15 +35,6 @@ func (e UnaskedError) Error() string {
 
 func (UnaskedError) Unwrap() error { return runtime.ErrNotFound }
 
-// Finder is what [Sources] can do beside, to copy the very image that a workload ran.
-type Finder interface {
-	// Find asks the other peers for [Wanted.Ran]. An image for this machine comes before one of another architecture.
-	// [runtime.ErrNotFound] if none offers it, which may be an [UnaskedError].
-	Find(ctx context.Context, w Wanted) (Found, error)
-	// HasPlatform asks a registry whether name, a full one by digest, is an index with an image for this machine.
-	HasPlatform(ctx context.Context, name string, auth *runtime.RegistryAuth) (bool, error)
-}
-
 // Found is an image that other peers have.
 type Found struct {
 	Offer
@@ -126,15 +117,14 @@ func (m *Manager) obtain(ctx context.Context, o order) (runtime.Image, error) {
 
 // bring gets an image that is not here, or the right to use one that is.
 func (m *Manager) bring(ctx context.Context, o order) (runtime.Image, error) {
-	finder, ok := m.cfg.Sources.(Finder)
-	if !ok {
+	if m.cfg.Sources == nil {
 		return runtime.Image{}, ErrNoPeer
 	}
 	w := Wanted{Ref: o.Ref, Ran: o.ran}
 	for i := range o.logins {
 		w.Logins = append(w.Logins, loginOf(&o.logins[i]))
 	}
-	found, err := finder.Find(ctx, w)
+	found, err := m.cfg.Sources.Find(ctx, w)
 	if unasked, is := errors.AsType[UnaskedError](err); is {
 		return runtime.Image{}, fmt.Errorf("%w; %w", ErrNoPeer, unasked)
 	} else if err != nil {
@@ -160,11 +150,11 @@ func (m *Manager) bring(ctx context.Context, o order) (runtime.Image, error) {
 	first, done := m.cfg.Sources.Turn(ctx, goruntime.GOARCH+" "+o.ran)
 	defer done()
 	if !first {
-		if again, err := finder.Find(ctx, w); err == nil && again.Foreign == "" {
+		if again, err := m.cfg.Sources.Find(ctx, w); err == nil && again.Foreign == "" {
 			return m.receive(ctx, o, again)
 		}
 	}
-	return m.pullPlatform(ctx, o, finder, found)
+	return m.pullPlatform(ctx, o, found)
 }
 
 func wrongArchitecture(found Found) error {
@@ -231,7 +221,7 @@ func (m *Manager) expect(o order, found Found, missing bool) (done func()) {
 }
 
 // pullPlatform pulls this machine's image of the index that a foreign one came from.
-func (m *Manager) pullPlatform(ctx context.Context, o order, finder Finder, found Found) (runtime.Image, error) {
+func (m *Manager) pullPlatform(ctx context.Context, o order, found Found) (runtime.Image, error) {
 	var failure error
 	for _, name := range found.Digests {
 		if strings.HasPrefix(name, "localhost/") {
@@ -245,7 +235,7 @@ func (m *Manager) pullPlatform(ctx context.Context, o order, finder Finder, foun
 		_, err := eachLogin(o.logins, func(auth *runtime.RegistryAuth) (err error) {
 			call, cancel := context.WithTimeout(ctx, resolveTimeout)
 			defer cancel()
-			has, err = finder.HasPlatform(call, name, auth)
+			has, err = m.cfg.Sources.HasPlatform(call, name, auth)
 			return err
 		})
 		if has {

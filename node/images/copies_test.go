@@ -152,3 +152,9 @@ func TestSilentRegistry(t *testing.T) {
 		waits(true, silence)
 	})
 }
+
+func (blackHole) Find(context.Context, Wanted) (Found, error) { return Found{}, runtime.ErrNotFound }
+
+func (blackHole) HasPlatform(context.Context, string, *runtime.RegistryAuth) (bool, error) {
+	return false, errors.ErrUnsupported
+}

@@ -21,6 +21,11 @@ type Sources interface {
 	Resolve(ctx context.Context, ref string, auth *runtime.RegistryAuth) (string, error)
 	// Take has load read an archive of an image that another peer has. [runtime.ErrNotFound] if none has it.
 	Take(ctx context.Context, w Wanted, load func(archive io.Reader) error) (Offer, error)
+	// Find asks the other peers for [Wanted.Ran]. An image for this machine comes before one of another architecture.
+	// [runtime.ErrNotFound] if none offers it, which may be an [UnaskedError].
+	Find(ctx context.Context, w Wanted) (Found, error)
+	// HasPlatform asks a registry whether name, a full one by digest, is an index with an image for this machine.
+	HasPlatform(ctx context.Context, name string, auth *runtime.RegistryAuth) (bool, error)
 	// Turn is true for the first peer that is about to pull what key says. For each other one it is false, once that
 	// pull has ended. The caller calls done when its own has.
 	Turn(ctx context.Context, key string) (first bool, done func())

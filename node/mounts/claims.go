@@ -23,6 +23,10 @@ type Store interface {
 	// Open returns where the files of a volume are, and brings them here first if they can be on any
 	// machine. The error is [volume.ErrMissing] if they have to be here, and are not.
 	Open(ctx context.Context, pv *v1.PersistentVolume) (string, error)
+	// Outdated reports whether a path from Open no longer leads to the volume's files. It must not block.
+	Outdated(volume, path string) bool
+	// Moving announces that files are moved within a volume, which matters to a store that copies snapshots file by file.
+	Moving() (done func())
 }
 
 // UseListers lets pods borrow the claims of other namespaces, which the API does not show to a node. Call it before Setup.

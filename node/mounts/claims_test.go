@@ -21,6 +21,9 @@ import (
 // opener has the volumes of a directory.
 type opener struct{ *directory.Store }
 
+func (opener) Outdated(string, string) bool { return false }
+func (opener) Moving() func()               { return func() {} }
+
 func (o opener) Open(_ context.Context, pv *v1.PersistentVolume) (string, error) {
 	return o.Path(volume.Name(pv))
 }

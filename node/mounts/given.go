@@ -7,11 +7,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// outdater is a [Store] whose paths can stop being the way to a volume's files. It must not block.
-type outdater interface {
-	Outdated(volume, path string) bool
-}
-
 // given are the paths of the store that pods have been given, also by an earlier daemon.
 type given struct {
 	mu    sync.Mutex
@@ -34,10 +29,9 @@ func (g *given) add(pod types.UID, volume, path string) {
 // Outdated tells whether a pod has had a path that no longer leads to its volume as it should. Its containers have to
 // end then, and it needs [Manager.Forget] and another Setup. It does not block.
 func (m *Manager) Outdated(pod types.UID) bool {
-	store, can := m.store.(outdater)
 	m.given.mu.Lock()
 	defer m.given.mu.Unlock()
-	return can && slices.ContainsFunc(m.given.byPod[pod], func(p volumePath) bool { return store.Outdated(p.volume, p.path) })
+	return slices.ContainsFunc(m.given.byPod[pod], func(p volumePath) bool { return m.store.Outdated(p.volume, p.path) })
 }
 
 // Forget notes that no container of a pod has the paths that it was given.

@@ -14,11 +14,6 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
-// mover is a [Store] that has to know when files are moved within a volume, because it copies snapshots file by file.
-type mover interface {
-	Moving() (done func())
-}
-
 // Seed fills the empty volumes that the pod's options want filled from a container's image. image returns where that is
 // mounted; it is not called if no such volume is empty. Call it after [Manager.Setup], and before [Manager.Mounts].
 func (m *Manager) Seed(ctx context.Context, pod *v1.Pod, container string, image func() (string, error)) error {
@@ -51,8 +46,8 @@ func (m *Manager) seed(ctx context.Context, pod *v1.Pod, v *v1.Volume, path stri
 	}
 	defer release()
 	moving := func() func() { return func() {} }
-	if store, is := m.store.(mover); is {
-		moving = store.Moving
+	if m.store != nil {
+		moving = m.store.Moving
 	}
 	return m.withSource(pod, v, dir, func(dir string) error {
 		fd := -1

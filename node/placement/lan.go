@@ -23,7 +23,7 @@ func OnLANs(pod *corev1.Pod, node *corev1.Node) (wireless bool, err error) {
 	}
 	devices, known := podoptions.LANDevicesOf(node)
 	if !known {
-		return false, errors.New("runs a version of Rookery that is too old for an address on the LAN")
+		return false, errors.New("has not reported its network devices")
 	}
 	for _, lan := range lans {
 		parent, _, err := devices.Parent(lan)

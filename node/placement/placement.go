@@ -25,9 +25,6 @@ func Suits(pod *corev1.Pod, node *corev1.Node) error {
 	if !selects(pod, node) {
 		return errors.New("does not match its node selector or affinity")
 	}
-	if IgnoresOptions(pod, node) {
-		return errors.New("runs a version of Rookery that is too old for its options")
-	}
 	if _, err := OnLANs(pod, node); err != nil {
 		return err
 	}

@@ -2,9 +2,6 @@ package placement
 
 import corev1 "k8s.io/api/core/v1"
 
-// PressureFeature is among the declared features of a Node whose peer admits pods under resource pressure.
-const PressureFeature = "RookeryPodsUnderPressure"
-
 // UnderPressure reports whether a node is short of memory, disk or process ids.
 func UnderPressure(node *corev1.Node) bool { return Pressure(node) != "" }
 

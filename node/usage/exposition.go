@@ -6,7 +6,8 @@ import (
 	"net/http"
 )
 
-// Exposition is an answer in the making. The zero value is empty.
+// Exposition builds an answer in Prometheus' text format, for metrics that are read anew at each request.
+// The zero value is empty.
 type Exposition struct{ body bytes.Buffer }
 
 // Metric adds a metric with all of its values. kind is counter or gauge; labels are names and

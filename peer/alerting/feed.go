@@ -23,7 +23,8 @@ type fedAlerter interface {
 	Changed()
 }
 
-// Feed is the sources of one alerter. Alerter and Client are required.
+// Feed gives an alerter its settings, a ConfigMap and a Secret, and wakes it when what it looks at changes.
+// Alerter and Client are required.
 type Feed struct {
 	Alerter fedAlerter
 	Client  kubernetes.Interface

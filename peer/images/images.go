@@ -56,7 +56,7 @@ type Agent interface {
 	Images(ctx context.Context) ([]runtime.Image, []node.ImageUse)
 }
 
-// List is [admin.Images.List].
+// List is [adminapi.Images.List].
 func List(self string, agent Agent) func(context.Context) []adminapi.Image {
 	return func(ctx context.Context) (out []adminapi.Image) {
 		all, uses := agent.Images(ctx)

@@ -18,7 +18,6 @@ type Plan struct {
 	Written  time.Time // when the last change was made that it knows; zero: not known
 	Voters   []string
 	Others   []string // all other peers
-	Older    []string // those of them whose program does not know of recoveries
 }
 
 // Recover makes this peer, which must not run, the only one that votes, if agreed says so: the majority is lost for
@@ -33,11 +32,8 @@ func Recover(dir string, agreed func(Plan) bool) error {
 			r := Plan{Name: id.Name(), Revision: s.State.Revision(), Written: s.Written, Voters: s.Voters}
 			records, err := cluster.NewRegistry(s.State, id.Settings()).Peers()
 			for _, p := range records {
-				if p.Name == r.Name {
-					continue
-				}
-				if r.Others = append(r.Others, p.Name); p.Forms < cluster.Recoveries {
-					r.Older = append(r.Older, p.Name)
+				if p.Name != r.Name {
+					r.Others = append(r.Others, p.Name)
 				}
 			}
 			if err != nil || !agreed(r) {

@@ -1,11 +1,6 @@
 package roster
 
-import (
-	"slices"
-
-	"github.com/rundigitalplatform/rookery/cluster"
-	"github.com/rundigitalplatform/rookery/internal/host/fitness"
-)
+import "github.com/rundigitalplatform/rookery/internal/host/fitness"
 
 // Verdict says whether a peer can do its work. One that is dead has no fault.
 func (ro *Roster) Verdict(peer string) fitness.Verdict { return fitness.Judge(ro.faults(), peer) }
@@ -27,17 +22,9 @@ func (ro *Roster) Faulty(peer string) bool {
 // Yields tells whether a peer lets its lease expire on purpose.
 func (ro *Roster) Yields(peer string) bool { return ro.yields(ro.faults(), peer) }
 
-// leaderIgnoresFaults tells whether the leader is of an earlier version, which would replace no pod that is given up.
-func (ro *Roster) leaderIgnoresFaults() bool {
-	records, err := ro.cfg.Records.Peers()
-	leader := ro.cfg.Raft.Status().Leader
-	return err == nil &&
-		slices.ContainsFunc(records, func(r cluster.Peer) bool { return r.Name == leader && r.Forms < cluster.MirroredProbes })
-}
-
 // yields: an unfit peer does, unless the lease is all that it lacks.
 func (ro *Roster) yields(site map[string]fitness.Fault, peer string) bool {
-	return fitness.Judge(site, peer) == fitness.Unfit && site[peer].Ability != fitness.Lease && !ro.leaderIgnoresFaults()
+	return fitness.Judge(site, peer) == fitness.Unfit && site[peer].Ability != fitness.Lease
 }
 
 // faults are those of the living peers that run pods.

@@ -23,7 +23,7 @@ func (ro *Roster) Info() []adminapi.PeerInfo {
 		info := adminapi.PeerInfo{
 			Name: r.Name, Address: r.Address.String(), State: adminapi.Joining, Role: adminapi.NoRole,
 			Version: r.Version, Joined: r.Joined, Self: r.Name == ro.cfg.Self, Witness: r.Witness,
-			Outdated: ro.cfg.Records.Outdated(r), Off: r.Power.Off(),
+			Off: r.Power.Off(),
 		}
 		info.Hidden, _ = ro.cfg.Port.Hidden(r.Name)
 		if r.OtherAddress.IsValid() {
@@ -62,6 +62,7 @@ func (ro *Roster) Info() []adminapi.PeerInfo {
 		if info.Self {
 			info.State, info.Version = adminapi.Alive, ro.cfg.Version
 		}
+		info.Outdated = cluster.CheckVersion(r.Name, info.Version) != nil
 		switch {
 		case r.Name == raft.Leader:
 			info.Role = adminapi.Leader

@@ -1,4 +1,4 @@
-// Package roster joins the peer records, gossip and Raft into the lists of peers that other rooms ask for: the
+// Package roster joins the peer records, gossip and Raft into the lists of peers that other packages ask for: the
 // controllers, the choice of voters, DNS, announcements on the LAN, volumes and status. It keeps no state.
 package roster
 
@@ -22,7 +22,6 @@ import (
 // Records are the peers of the cluster. [cluster.Registry] has them.
 type Records interface {
 	Peers() ([]cluster.Peer, error)
-	Outdated(cluster.Peer) bool
 }
 
 // Gossip says who lives. [cluster.Members] is one.

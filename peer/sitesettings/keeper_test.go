@@ -28,7 +28,7 @@ import (
 type machine struct {
 	name   string
 	own    siteconfig.Values
-	old    bool // it knows no settings
+	silent bool // it does not answer for its settings
 	deaf   bool // its starts do not read the copy
 	stays  bool // it does not come back
 	broken error
@@ -57,7 +57,7 @@ func runSite(t *testing.T, machines []*machine, test func(*site)) {
 		defer daemons.Wait()
 		defer cancel()
 		for _, m := range machines {
-			if dir := t.TempDir(); !m.old {
+			if dir := t.TempDir(); !m.silent {
 				daemons.Go(func() { s.run(ctx, m, dir) })
 			}
 		}
@@ -141,7 +141,7 @@ func (s *site) do(peer string, r *http.Request) (*http.Response, error) {
 	mux, answer := http.NewServeMux(), httptest.NewRecorder()
 	s.locked(func() {
 		for _, m := range s.machines {
-			if m.name == peer && !m.old {
+			if m.name == peer && !m.silent {
 				m.keeper.Register(mux)
 			}
 		}
@@ -215,7 +215,7 @@ func TestAPeerThatStaysDownHoldsNobodyUp(t *testing.T) {
 
 func TestRefusalsStoreNothing(t *testing.T) {
 	for want, other := range map[string]*machine{
-		"on h2, that is my name": {name: "h2"}, "on h3, an older version": {name: "h3", old: true},
+		"on h2, that is my name": {name: "h2"}, "on h3, the daemon could not be asked": {name: "h3", silent: true},
 	} {
 		runSite(t, []*machine{{name: "h1"}, other}, func(s *site) {
 			before := s.store.Revision()

@@ -160,12 +160,8 @@ func (k *Keeper) verdictOf(ctx context.Context, peer string, p proposal) (v verd
 		return k.judge(ctx, p)
 	}
 	err := peerhttp.Named(peer, k.cfg.Do).Call(ctx, http.MethodPost, adminwire.Prefix+"settings/check", p, &v)
-	switch status := peerhttp.Status(err); {
-	case err == nil:
-	case status != http.StatusNotFound && status != http.StatusForbidden:
+	if err != nil {
 		v.Refusal = fmt.Sprintf("the daemon could not be asked (%v): try again when `rookery status` shows that peer as ready or as down", err)
-	case len(p.Set) > 0:
-		v.Refusal = "an older version of Rookery would ignore the site's settings: run `rookery upgrade` first"
 	}
 	return v
 }

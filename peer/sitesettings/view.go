@@ -150,8 +150,7 @@ func (p peerRecord) problems(site siteconfig.Record) []adminwire.Problem {
 	}
 	switch state := p.state(site.Serial); {
 	case state == adminwire.SettingsIgnored && len(site.Values) > 0:
-		return problem("the site's settings are ignored by version "+p.info.Version, "upgrade it with `rookery upgrade`",
-			time.Minute)
+		return problem("the site's settings are not applied yet", adminwire.ReadLog(p.info.Name), time.Minute)
 	case state == adminwire.SettingsBlocked:
 		return problem("the site's settings are not applied, because the daemon cannot restart by itself: "+p.Blocked,
 			"correct its configuration, as `rookery check` there shows, and restart its daemon", 0)

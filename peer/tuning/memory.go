@@ -1,5 +1,5 @@
-// Package tuning sets the garbage collector for a small machine: the heap has only as much headroom as the load needs,
-// and what a burst took goes back to the kernel. The daemon calls [Tune] and runs [Tidy].
+// Package tuning sets up the Go runtime for a small machine. [Collector] gives the heap only as much headroom as the
+// load needs, [Tidy] returns memory to the kernel after a burst, and [Scheduler] makes an idle daemon cheap.
 package tuning
 
 import (

@@ -13,7 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Scheduler changes how this whole process is scheduled. It does not block. What fails costs only processor time, and is logged.
+// Scheduler changes how this whole process is scheduled. An idle daemon wakes some twenty-five times a second, and
+// by default Go wakes further threads each time, which is a third of its cost.
+// It does not block. What fails costs only processor time, and is logged.
 func Scheduler(ctx context.Context, log *slog.Logger) {
 	report := func(err error) {
 		if err != nil {

@@ -53,7 +53,7 @@ func (v *Volumes) homeOf(ctx context.Context, name string) (*adminapi.Client, er
 	return v.cfg.Remote.Admin(home)
 }
 
-// OpenRestic implements [admin.Restic].
+// OpenRestic implements [adminapi.Restic].
 func (v *Volumes) OpenRestic(ctx context.Context) (opened backup.Repository, err error) {
 	err = v.withRestic(nil, func(r restic.Repository) (err error) {
 		opened, err = r.Open(ctx)
@@ -62,7 +62,7 @@ func (v *Volumes) OpenRestic(ctx context.Context) (opened backup.Repository, err
 	return opened, err
 }
 
-// SaveToRestic implements [admin.Restic].
+// SaveToRestic implements [adminapi.Restic].
 func (v *Volumes) SaveToRestic(ctx context.Context, job restic.Job) (saved restic.Saved, err error) {
 	switch home, err := v.homeOf(ctx, job.Volume); {
 	case err != nil:
@@ -84,7 +84,7 @@ func (v *Volumes) SaveToRestic(ctx context.Context, job restic.Job) (saved resti
 	return saved, err
 }
 
-// RestoreFromRestic implements [admin.Restic].
+// RestoreFromRestic implements [adminapi.Restic].
 func (v *Volumes) RestoreFromRestic(ctx context.Context, request adminapi.ResticRestore) error {
 	switch home, err := v.homeOf(ctx, request.Volume); {
 	case err != nil:

@@ -8,9 +8,7 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-var _ runtime.Controls = (*Runtime)(nil)
-
-// SignalContainer implements runtime.Controls. SIGKILL ends the process, SIGTERM is its stop signal, and it ignores
+// SignalContainer implements runtime.Runtime. SIGKILL ends the process, SIGTERM is its stop signal, and it ignores
 // the others.
 func (r *Runtime) SignalContainer(ctx context.Context, id string, signal syscall.Signal) error {
 	c, run, err := r.current(ctx, id)
@@ -29,7 +27,7 @@ func (r *Runtime) SignalContainer(ctx context.Context, id string, signal syscall
 	return nil
 }
 
-// PauseContainer implements runtime.Controls. Only the state changes: a goroutine cannot be frozen.
+// PauseContainer implements runtime.Runtime. Only the state changes: a goroutine cannot be frozen.
 func (r *Runtime) PauseContainer(ctx context.Context, id string, paused bool) error {
 	c, _, err := r.current(ctx, id)
 	if err != nil {

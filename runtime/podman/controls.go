@@ -12,9 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-var _ runtime.Controls = (*Runtime)(nil)
-
-// SignalContainer implements runtime.Controls.
+// SignalContainer implements runtime.Runtime.
 func (r *Runtime) SignalContainer(ctx context.Context, id string, signal syscall.Signal) error {
 	if err := do(ctx, r.engine, func(ctx context.Context) error {
 		return containers.Kill(ctx, id, new(containers.KillOptions).WithSignal(strconv.Itoa(int(signal))))
@@ -24,7 +22,7 @@ func (r *Runtime) SignalContainer(ctx context.Context, id string, signal syscall
 	return nil
 }
 
-// PauseContainer implements runtime.Controls by the container's own freezer, which is below that of its pod.
+// PauseContainer implements runtime.Runtime by the container's own freezer, which is below that of its pod.
 func (r *Runtime) PauseContainer(ctx context.Context, id string, paused bool) error {
 	c, err := r.inspect(ctx, id)
 	if err != nil {

@@ -8,10 +8,7 @@ import (
 )
 
 func testControls(t *testing.T, f *fixture) {
-	rt, has := f.rt.(runtime.Controls)
-	if !has {
-		t.Skip("the runtime does not implement runtime.Controls")
-	}
+	rt := f.rt
 	s := f.sandbox("pod")
 	id := f.listening(f.start(s, f.spec("deaf", "ignore")))
 	for _, paused := range []bool{true, true, false, false} {

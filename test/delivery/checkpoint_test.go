@@ -96,7 +96,7 @@ func checkpointedCounters(t *testing.T, name string) *counters {
 		workloads = append(workloads, checkpoint.Workload{Namespace: namespace, Kind: "StatefulSet", Name: "count"})
 	}
 
-	c.refs, err = c.client.Arm(t.Context(), "v2", "a test", workloads)
+	c.refs, err = c.client.Arm(t.Context(), func(*checkpoint.Checkpoint) {}, "v2", "a test", workloads)
 	c.must(err)
 	c.must(c.client.Change(t.Context(), c.refs[0], func(cp *checkpoint.Checkpoint) bool { cp.Spec.Take = true; return true }))
 	c.await(checkpoint.Taken)
@@ -167,7 +167,7 @@ func (c *counters) release() {
 func TestCheckpointAcrossPeers(t *testing.T) {
 	t.Parallel()
 	c := checkpointedCounters(t, "moment")
-	ids, err := c.client.Restore(t.Context(), c.refs)
+	ids, err := c.client.Restore(t.Context(), c.refs, "")
 	c.must(err)
 	c.release()
 
@@ -213,14 +213,14 @@ func TestCheckpointOutlivesPeers(t *testing.T) {
 	c.must(cluster.Start(t.Context(), home))
 	cluster.Agree(t)
 
-	_, err := c.client.RequestRestore(t.Context(), c.refs)
+	_, err := c.client.RequestRestore(t.Context(), c.refs, "")
 	c.must(err)
 	leader := cluster.Leader(t)
 	c.must(cluster.Kill(t.Context(), leader))
 	c.must(cluster.Start(t.Context(), leader))
 	cluster.Agree(t)
 	labtest.Eventually(t, 2*labtest.Patience, func() error {
-		_, err := c.client.Restore(t.Context(), c.refs)
+		_, err := c.client.Restore(t.Context(), c.refs, "")
 		return err
 	})
 	c.release()

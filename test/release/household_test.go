@@ -22,17 +22,11 @@ services:
     volumes: ['./data:/data', './motto:/motto']
 `
 
-// TestUpdateWithFoldersPoolsAndUsers uses what an earlier release has set up after each peer's update, and then changes
+// TestUpdateWithFoldersPoolsAndUsers uses what the last release has set up after each peer's update, and then changes
 // it with today's program.
 func TestUpdateWithFoldersPoolsAndUsers(t *testing.T) {
 	labtest.Soak(t)
-	for _, commit := range []string{third, last} {
-		t.Run(commit, func(t *testing.T) { updateHousehold(t, commit) })
-	}
-}
-
-func updateHousehold(t *testing.T, commit string) {
-	c := earlierCluster(t, build(t, commit), "evict-after: 1m")
+	c := earlierCluster(t, build(t, last), "evict-after: 1m")
 	settle(t, c)
 	h := household{c: c, dir: t.TempDir()}
 	h.addPool(t)
@@ -42,7 +36,7 @@ func updateHousehold(t *testing.T, commit string) {
 	session := h.signIn(t, "h1")
 
 	for _, name := range append(followers(t, c), c.Leader(t)) {
-		update(t, c, name, "")
+		update(t, c, name)
 		pooled.whole(t, "the update of "+name)
 		pooled.copied(t)
 		h.isLive(t, "after-"+name)
@@ -50,9 +44,6 @@ func updateHousehold(t *testing.T, commit string) {
 		h.hasRights(t, h.signIn(t, name))
 	}
 
-	if commit == third { // its grants did not confine the namespace
-		labtest.Shows(t, c.Lab, patience, "h1", "rookery status", "bob")
-	}
 	h.sh(t, "rookery users grant bob --role edit -n shop")
 	h.hasRights(t, h.signIn(t, "h1"))
 	for _, claim := range ledger.Claims() {

@@ -1,10 +1,11 @@
-// Package release holds what is promised to those who have an older program: its peers become today's one by one, under load,
-// and its data directory opens.
+// Package release tests upgrades: the peers of the last release become today's one by one, under load, and the stored
+// data of every release opens.
 package release
 
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -26,21 +27,9 @@ const (
 // TestUpdateFromLastRelease updates one peer after the other, under requests, API writes and writes to replicated
 // volumes. The volumes move to a peer of the earlier program while versions are mixed. The earlier leader leaves
 // [operations] to its successor. The long form has [applications] too.
-func TestUpdateFromLastRelease(t *testing.T) { updateFrom(t, last) }
-
-func TestUpdateFromThirdRelease(t *testing.T) {
-	labtest.Soak(t)
-	updateFrom(t, third)
-}
-
-func TestUpdateFromSecondRelease(t *testing.T) {
-	labtest.Soak(t)
-	updateFrom(t, second)
-}
-
-func updateFrom(t *testing.T, commit string) {
-	// As the manual says of slow peers: an earlier leader evicts from one that is back in gossip, but not yet ready.
-	c := earlierCluster(t, build(t, commit), "evict-after: 1m")
+func TestUpdateFromLastRelease(t *testing.T) {
+	// A peer of a loaded machine can be back in gossip long before it is ready.
+	c := earlierCluster(t, build(t, last), "evict-after: 1m")
 	settle(t, c)
 	before := inventory(t, c.On(t, "h1"))
 	var apps *applications
@@ -49,21 +38,18 @@ func updateFrom(t *testing.T, commit string) {
 	}
 	busy := openAccount(t, c, "busy")
 	order := append(followers(t, c), c.Leader(t))
-	var ops *operations
-	if commit != second {
-		ops = prepareOperations(t, c, order[2], order[0], order[1])
-	}
+	ops := prepareOperations(t, c, order[2], order[0], order[1])
 	if apps != nil { // the leader second, so that either program may lead peers of the other
 		order[1], order[2] = order[2], order[1]
 	}
 	busy.move(t, order[1])
 	for i, name := range order {
-		if ops != nil && name == ops.leader {
+		if name == ops.leader {
 			ops.begin(t)
-			update(t, c, name, "")
+			update(t, c, name)
 			ops.finish(t)
 		} else {
-			update(t, c, name, "")
+			update(t, c, name)
 		}
 		busy.whole(t, "the update of "+name)
 		if i == 1 {
@@ -84,78 +70,44 @@ func updateFrom(t *testing.T, commit string) {
 	labtest.Shows(t, c.Lab, patience, "h1", "rookery status", "Nothing is wrong.")
 }
 
-// TestUpdateFromFirstRelease makes a cluster of the first release one of today's: one peer after the other, the leader last, and one of
-// them goes back in between. Then the data directory that a peer had before opens on a new machine, whose cluster is lost.
-func TestUpdateFromFirstRelease(t *testing.T) {
-	labtest.Soak(t)
-	old, saved := build(t, first), filepath.Join(t.TempDir(), "rookery")
-	var peer string
-	var before map[string]object
-	if !t.Run("one by one", func(t *testing.T) {
-		c := blank(t, "release")
-		for _, h := range c.Peers() {
-			if err := c.Install(h.Name, old); err != nil {
-				t.Fatal(err)
-			}
-		}
-		flags := []string{"--evict-after", "1m"} // as for the last release
-		if err := c.Form(t.Context(), flags, func(s string) { t.Log("lab:", s) }, true); err != nil {
-			t.Fatal(err)
-		}
-		settle(t, c)
-		before = inventory(t, c.On(t, "h1"))
-		peer = strings.TrimSpace(c.Sh(t, "h1", "rookery -n site get pod diary-0 -o jsonpath={.spec.nodeName}"))
-		stop(t, c, peer)
-		c.Must(t, lab.Client, "cp", "-a", filepath.Join(c.HostDir(peer), "rookery"), saved)
-		start(t, c, peer, old)
-
-		for i, name := range append(followers(t, c), c.Leader(t)) {
-			update(t, c, name, "")
-			if i == 0 {
-				update(t, c, name, old)
-				update(t, c, name, "")
-			}
-		}
-		c.Agree(t)
-		for _, h := range c.Peers() {
-			whole(t, before, inventory(t, c.On(t, h.Name)))
-			labtest.Shows(t, c.Lab, patience, h.Name, "rookery status", "Nothing is wrong.")
-		}
-		diary(t, c, "h1")
-		c.Sh(t, "h1", "rookery apply -f testdata/late.yaml")
-		c.Sh(t, "h1", "rookery -n site wait --for=condition=Ready pod/late --timeout=120s")
-	}) {
-		return
-	}
-	t.Run("on a new machine", func(t *testing.T) {
-		c := blank(t, "alone")
-		c.Must(t, lab.Client, "cp", "-a", saved, filepath.Join(c.HostDir(peer), "rookery"))
-		t.Log(c.Sh(t, peer, "rookery recover --yes"))
-		if err := c.Start(t.Context(), peer); err != nil {
-			t.Fatal(err)
-		}
-		labtest.Shows(t, c.Lab, patience, peer, "rookery get --raw /readyz", "ok")
-		whole(t, before, inventory(t, c.On(t, peer)))
-		for _, image := range []string{"hello.tar", "busybox.tar"} {
-			c.Sh(t, peer, "rookery image load "+c.Bin+"/"+image)
-		}
-		for _, h := range c.Peers() {
-			if h.Name != peer {
-				labtest.Shows(t, c.Lab, patience, peer, "rookery peers remove "+h.Name)
-			}
-		}
-		ready(t, c, peer)
-		diary(t, c, peer)
-		labtest.Shows(t, c.Lab, patience, peer, "rookery status", "Nothing is wrong.")
-	})
-}
-
 // blank is a lab in which nothing runs yet.
 func blank(t *testing.T, name string) *labtest.Cluster {
 	t.Helper()
 	l := labtest.Start(t, name, lab.Options{Peers: 3, Blank: true, Env: []string{earlierThresholds}})
 	labtest.NeedsControllers(t, l, "memory", "cpu") // earlier versions start no pod without
 	return &labtest.Cluster{Lab: l}
+}
+
+// earlierCluster is one of three peers with that program, and these lines in their configuration.
+func earlierCluster(t *testing.T, program string, settings ...string) *labtest.Cluster {
+	t.Helper()
+	options := lab.Options{Peers: 3, Blank: true, VolumeDisks: true, Env: []string{earlierThresholds}}
+	c := &labtest.Cluster{Lab: labtest.Start(t, "earlier", options)}
+	labtest.NeedsControllers(t, c.Lab, "memory", "cpu") // earlier versions start no pod without
+	for _, h := range c.Peers() {
+		// The lab gives these settings to today's program only, since the first release refuses them.
+		dir := c.HostDir(h.Name)
+		config, err := os.ReadFile(filepath.Join(dir, "rookery.yaml"))
+		if err == nil {
+			config = fmt.Appendf(config, "pod-logs-dir: %[1]s/logs/pods\ntpm: %[1]s/tpm\n%s\n", dir, strings.Join(settings, "\n"))
+			err = errors.Join(os.WriteFile(filepath.Join(dir, "rookery.yaml"), config, 0o600), c.Install(h.Name, program))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := c.Form(t.Context(), nil, func(s string) { t.Log("lab:", s) }, true); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// boot starts a peer with the program that it has, and waits until all are Ready.
+func boot(t *testing.T, c *labtest.Cluster, name string) {
+	t.Helper()
+	labtest.Eventually(t, 10*time.Second, func() error { return c.Start(t.Context(), name) }) // the one before may linger
+	labtest.Shows(t, c.Lab, patience, name, "rookery get --raw /readyz", "ok")
+	c.AllReady(t, patience)
 }
 
 // earlierThresholds is for earlier versions, whose defaults evict all pods when the machine's disk is 85 % full.
@@ -194,8 +146,8 @@ func followers(t *testing.T, c *labtest.Cluster) (names []string) {
 	return names
 }
 
-// update gives a peer a program ("" is today's) under load: requests from every machine to the Service, and writes by the API of another peer.
-func update(t *testing.T, c *labtest.Cluster, name, program string) {
+// update gives a peer today's program under load: requests from every machine to the Service, and writes by the API of another peer.
+func update(t *testing.T, c *labtest.Cluster, name string) {
 	t.Helper()
 	var others []string
 	for _, h := range c.Peers() {
@@ -214,14 +166,11 @@ func update(t *testing.T, c *labtest.Cluster, name, program string) {
 	pods := containers(t, c, others[0])
 	written, began := write(t, c, others[0]), time.Now()
 	stop(t, c, name)
-	start(t, c, name, program)
-	t.Logf("%s runs %q after %s", name, filepath.Base(program), time.Since(began))
+	start(t, c, name)
+	t.Logf("%s is updated after %s", name, time.Since(began))
 	time.Sleep(lasting)
 	written(name, others[1])
 	for pod, is := range containers(t, c, others[0]) {
-		if program != "" && pod == "site/diary-0" {
-			continue // the first release renews no lease for it, so its guard stops it, and it starts anew
-		}
 		if is != pods[pod] {
 			t.Errorf("while %s was updated, pod %s had the containers %s, and then %s", name, pod, pods[pod], is)
 		}
@@ -239,10 +188,10 @@ func stop(t *testing.T, c *labtest.Cluster, name string) {
 	labtest.Shows(t, c.Lab, time.Minute, name, "rookery down")
 }
 
-// start starts a peer with a program, and waits until it is as well as `rookery upgrade` wants it.
-func start(t *testing.T, c *labtest.Cluster, name, program string) {
+// start starts a peer with today's program, and waits until it is as well as `rookery upgrade` wants it.
+func start(t *testing.T, c *labtest.Cluster, name string) {
 	t.Helper()
-	if err := c.Install(name, program); err != nil {
+	if err := c.Install(name, ""); err != nil {
 		t.Fatal(err)
 	}
 	labtest.Eventually(t, 10*time.Second, func() error { return c.Start(t.Context(), name) }) // the one before may not be gone yet
@@ -257,7 +206,7 @@ func start(t *testing.T, c *labtest.Cluster, name, program string) {
 			return fmt.Errorf("%d pods are ready", s.Pods.Ready)
 		}
 		for _, p := range s.Peers {
-			if p.State != "alive" || p.Name == name && isEarlier(p.Version) != (program != "") {
+			if p.State != "alive" || p.Name == name && p.Version == last {
 				return fmt.Errorf("%s is %s, with version %s", p.Name, p.State, p.Version)
 			}
 		}

@@ -33,12 +33,8 @@ var (
 		"node/successor.go":                    "its machine is under pressure, whatever is locked",
 	}
 	lockless = map[string]string{
-		"volume/operation/move/move.go":           "released Go names",
-		"volume/operation/promote/promote.go":     "released Go names",
-		"volume/kept/restore.go":                  "released Go names",
-		"control/drain/prepare.go":                "released Go names",
-		"control/controller/drain.go":             "a released Config has no operations",
-		"control/checkpoint/reconcile/restore.go": "a released Config has no operations",
+		"control/controller/drain.go":             "only tests have a Config without operations",
+		"control/checkpoint/reconcile/restore.go": "only tests have a Config without operations",
 		"control/rebalance/driver/driver.go":      "the leader's own moves take no volumes along",
 		"volume/operation/transfer/fill.go":       "the volume has no files yet, and its pods have not started",
 		"peer/volumes/operations.go":              "a copy has no pods",
@@ -57,8 +53,7 @@ func TestOnlyTheExecutorInterruptsAVolume(t *testing.T) {
 			switch node := node.(type) {
 			case *ast.CallExpr:
 				call := types.ExprString(node)
-				if stop.MatchString(call) && podStoppers[path] == "" || unstored.MatchString(call) && lockless[path] == "" ||
-					strings.HasPrefix(call, "move.Retarget(") {
+				if stop.MatchString(call) && podStoppers[path] == "" || unstored.MatchString(call) && lockless[path] == "" {
 					t.Errorf("%s: %s bypasses the operations: submit a plan", path, call)
 					return false
 				}

@@ -16,7 +16,7 @@ const podTableHead = `# Every field of a pod
 
 This page has every field of PodSpec and of the types below it. [kinds.md](kinds.md#fields-that-differ-from-kubernetes) explains the words. Supported fields do what Kubernetes says. What is below an ignored or refused field is not listed.
 
-The page is generated from kinds.md and [testdata/fields.txt](../testdata/fields.txt) with ` + "`UPDATE=1 go test -run TestPodTable .`" + `; a test compares it with Kubernetes' types.
+The page is generated from kinds.md and [testdata/fields.txt](../testdata/fields.txt) with ` + "`UPDATE=1 go test -run TestPodTable ./test/repo`" + `; a test compares it with Kubernetes' types.
 `
 
 // The page that names every field of a pod is what the tables and the API's types say.
@@ -43,7 +43,7 @@ func TestPodTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != want {
-		t.Errorf("%s is out of date: UPDATE=1 go test -run TestPodTable . writes it anew", podTable)
+		t.Errorf("%s is out of date: UPDATE=1 go test -run TestPodTable ./test/repo writes it anew", podTable)
 	}
 }
 

@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -26,12 +28,14 @@ const (
 	// unwinding is how long the goroutines of a killed daemon may take to end.
 	unwinding = time.Minute
 	// The versions that the peers tell each other.
-	version, kubernetesVersion = "0.0.0-sim", "v1.37.0+rookery"
+	version, kubernetesVersion = "sim", "v1.37.0+rookery"
 )
 
 // Peer is a machine with its daemon. A fault strikes the receiver, and a verb is typed at its shell.
 type Peer struct {
 	Name string
+	// Version is what its next daemon announces; "": that of a build without a number.
+	Version string
 
 	site    *Site
 	port    *lan.Port
@@ -49,7 +53,7 @@ type daemon struct {
 	ended     chan struct{}
 	client    *Client
 
-	ready, stopping, endsPods, machineStops, killed atomic.Bool
+	ready, stopping, endsPods, machineStops, killed, refused atomic.Bool
 }
 
 // AddPeer founds the cluster on a new machine, or has that join it. It returns when the peer serves.
@@ -113,7 +117,7 @@ func (p *Peer) start(founds bool) {
 	s.Must(err)
 
 	cfg := peer.Defaults()
-	cfg.Version, cfg.KubernetesVersion, cfg.Log = version, kubernetesVersion, s.log.With("on", p.Name)
+	cfg.Version, cfg.KubernetesVersion, cfg.Log = cmp.Or(p.Version, version), kubernetesVersion, s.log.With("on", p.Name)
 	cfg.Identity, cfg.DataDir, cfg.SecretsKeys, cfg.Address = id, p.machine.DataDir(), p.keysFile(), p.port.Addr()
 	cfg.Machine, cfg.MachineStops = &d.process.Machine, d.machineStops.Load
 	cfg.EndPods = func() (time.Duration, bool) { return stopTimeout / 2, d.endsPods.Load() }
@@ -130,7 +134,9 @@ func (p *Peer) start(founds bool) {
 	go func() {
 		defer close(d.ended)
 		err := made.Run(ctx, func(time.Duration) { d.ready.Store(true) })
-		if !d.killed.Load() && (err != nil || !d.stopping.Load()) {
+		if errors.Is(err, cluster.ErrOlder) {
+			d.refused.Store(true)
+		} else if !d.killed.Load() && (err != nil || !d.stopping.Load()) {
 			s.Fatalf("the daemon of %s has ended by itself, or with an error: %v", p.Name, err)
 		}
 	}()

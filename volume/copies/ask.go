@@ -21,9 +21,6 @@ func (r remote) ask(ctx context.Context, peer, method, path string, body, v any)
 	return peerhttp.Plain(peerhttp.Named(peer, r).Limit(maxAnswer).Call(ctx, method, Prefix+path, body, v))
 }
 
-// unknown tells whether a peer is of a version that does not know what it was asked for.
-func unknown(err error) bool { return peerhttp.Status(err) == http.StatusNotFound }
-
 // call posts a question as JSON, and reads the answer into v.
 func (r remote) call(ctx context.Context, peer, path string, question, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)

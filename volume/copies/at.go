@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 	"github.com/rundigitalplatform/rookery/volume/session"
@@ -71,15 +68,6 @@ func (c *Copier) lendToReader(ctx context.Context, name string, readOnly bool) (
 	return path, done, nil
 }
 
-// lend gives another volume the files of a snapshot, and returns its ID; "": those that the volume has now.
-func (c *Copier) lend(ctx context.Context, store volume.Snapshotter, name, id, to string) (string, error) {
-	id, err := cloneSnapshot(ctx, c, store, name, id, to)
-	if err != nil {
-		return "", err
-	}
-	return id, store.Restore(ctx, to, id)
-}
-
 // cloneSnapshot is lend without the files: the other volume gets only the snapshot.
 func cloneSnapshot(ctx context.Context, p planner, store volume.Snapshotter, name, id, to string) (string, error) {
 	err := p.holding(ctx, func() error {
@@ -95,22 +83,4 @@ func cloneSnapshot(ctx context.Context, p planner, store volume.Snapshotter, nam
 		return store.Clone(ctx, to, name, id)
 	}, name)
 	return id, err
-}
-
-// Begin gives a volume that is being made here the files with which it begins ([volume.Source]).
-//
-// Deprecated: [Copier.Run] makes replicated volumes.
-func (c *Copier) Begin(ctx context.Context, pv *v1.PersistentVolume) error {
-	store, err := c.Disk()
-	if err != nil {
-		return err
-	}
-	if _, err := store.Path(volume.Name(pv)); err == nil {
-		return nil // they are there, and the API has not heard of it
-	}
-	from, id := volume.Source(pv)
-	if id, err = c.lend(ctx, store, from, id, volume.Name(pv)); err == nil {
-		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, volume.FromAnnotation, id)
-	}
-	return err
 }

@@ -29,7 +29,6 @@ type captureStep struct {
 }
 
 // Capturable says why a peer could not take part in a [Copier.Capture] of its volumes now; nil: it could.
-// That is an [errors.ErrUnsupported] for a peer of an earlier version.
 func (c *Copier) Capturable(ctx context.Context, peer string, volumes []string) error {
 	_, err := c.everywhere(ctx, map[string][]string{peer: volumes}, captureStep{Step: stepCheck})
 	return err
@@ -95,9 +94,7 @@ func (c *Copier) stepAt(ctx context.Context, peer string, step captureStep) (ids
 	if peer == c.cfg.Peer {
 		return c.capturer.step(ctx, step)
 	}
-	if err = c.remote.ask(ctx, peer, http.MethodPost, "capture", step, &ids); unknown(err) {
-		err = fmt.Errorf("%w: it runs an earlier version of Rookery, so upgrade it", errors.ErrUnsupported)
-	}
+	err = c.remote.ask(ctx, peer, http.MethodPost, "capture", step, &ids)
 	return ids, err
 }
 

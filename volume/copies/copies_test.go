@@ -41,9 +41,6 @@ func TestLife(t *testing.T) {
 	if room, err := s.peer("c").Room(t.Context(), "a"); err != nil || room < 1<<20 {
 		t.Errorf("a has room for %d bytes, %v", room, err)
 	}
-	if states, _ := s.peer("c").States(t.Context(), s.volume()); len(states) != 1 || time.Since(states[0].At) > time.Minute {
-		t.Errorf("the copies are %+v", states)
-	}
 
 	// A pod that starts elsewhere has to wait for the one that has the volume; then nothing is lost.
 	s.write("a", "file", "two")
@@ -236,18 +233,6 @@ func TestDataOfAnEarlierVersion(t *testing.T) {
 	s.finds("b", "data", "newest")
 	s.create("rescued", map[string]string{volume.HomeAnnotation: "b", volume.SourceAnnotation: name + "/" + ids[0]})
 	s.finds("b", "rescued", "aside")
-}
-
-// A peer of an earlier version knows neither parts nor commits.
-func TestCopyToAnEarlierVersion(t *testing.T) {
-	s := newSite(t, "a", "b")
-	s.change(func() { s.old["b"] = true })
-	s.begin("a", "b", "one")
-	s.copied("b")
-	if report, err := s.peer("a").Heads(t.Context(), "b", []string{"data"}); err != nil || !report.Legacy || report.Heads["data"].Snapshot == "" {
-		t.Errorf("it has %+v, %v", report, err)
-	}
-	s.finds("b", "data", "one")
 }
 
 func TestRestAfter(t *testing.T) {

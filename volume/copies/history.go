@@ -31,9 +31,7 @@ func (h history) nearest(ctx context.Context, to route, id string) (base, error)
 	}
 	var heads map[string]lifecycle.Position
 	names := slices.Concat(relatives, origins, []string{to.volume})
-	if err := h.remote.call(ctx, to.peer, "heads", names, &heads); unknown(err) {
-		return base{}, nil // a version without heads would take the base for its copy
-	} else if err != nil {
+	if err := h.remote.call(ctx, to.peer, "heads", names, &heads); err != nil {
 		return base{}, err
 	}
 	best := cmp.Or(h.among(relatives, heads, id), h.among(origins, heads, id))

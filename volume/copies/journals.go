@@ -120,7 +120,7 @@ func (j *journals) vacate(ctx context.Context, name string) error {
 	return j.Unserve(ctx, name)
 }
 
-// connect implements [mirror.Config].
+// connect implements [relay.Config].
 func (r remote) connect(ctx context.Context, peer string, volumes []string) (io.ReadWriteCloser, error) {
 	path := Prefix + "journal?" + url.Values{"volume": volumes}.Encode()
 	conn, err := peerhttp.Named(peer, r).Upgrade(ctx, http.MethodPost, path, journalProtocol)

@@ -86,9 +86,7 @@ func (c *Copier) Standing(name string) (whole, awaited, pods bool) {
 // what that waits for, in the user's words; "": it is done.
 func (c *Copier) Vacate(ctx context.Context, peer string, claims []string) (waits string, err error) {
 	if peer != c.cfg.Peer {
-		if err = c.remote.call(ctx, peer, "vacate", claims, &waits); unknown(err) { // such a version has no bind mounts
-			return "", nil
-		}
+		err = c.remote.call(ctx, peer, "vacate", claims, &waits)
 	} else if c.cfg.Vacate != nil {
 		waits = c.cfg.Vacate(claims)
 	}

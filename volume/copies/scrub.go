@@ -62,9 +62,7 @@ type finding struct {
 // With names, it reads only those, as far as it has them.
 func (c *Copier) Scrub(ctx context.Context, peer string, only ...string) (result inventory.Scrub, err error) {
 	if peer != c.cfg.Peer {
-		if err = c.remote.ask(ctx, peer, http.MethodPost, "scrub?"+url.Values{"volume": only}.Encode(), nil, &result); unknown(err) {
-			err = errors.New("it runs an earlier version of Rookery, so upgrade it")
-		}
+		err = c.remote.ask(ctx, peer, http.MethodPost, "scrub?"+url.Values{"volume": only}.Encode(), nil, &result)
 		return result, err
 	}
 	if err := c.soon(ctx, func(*lifecycle.View) error { return c.state.broken }); err != nil {

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -256,9 +255,6 @@ func (r remote) part(ctx context.Context, to route) (part *volume.Part, err erro
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	err = r.ask(ctx, to.peer, http.MethodPost, to.volume+"/part", nil, &part)
-	if status := peerhttp.Status(err); status != 0 && status != http.StatusConflict {
-		return nil, nil // a peer of an earlier version keeps none
-	}
 	return part, err
 }
 

@@ -17,8 +17,8 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/store/ledger"
 )
 
-// commitFollows is in the query of a snapshot that counts only after a commit. Earlier versions send none.
-// Its value may announce that commit.
+// commitFollows is in the query of a snapshot, which counts only after a commit. Its value may announce that commit.
+// 0.5.0 commits a snapshot at once if the query lacks it.
 const commitFollows = "commit"
 
 // Handler answers the other peers, below [Prefix]. The caller lets in nobody else.
@@ -55,7 +55,6 @@ func (c *Copier) Handler() http.Handler {
 	handle("GET", "{name}/snapshots", func(_ http.ResponseWriter, _ *http.Request, name string) (any, error) {
 		return c.receiver.snapshotsHere(name)
 	})
-	handle("GET", "{name}/copies", func(_ http.ResponseWriter, _ *http.Request, name string) (any, error) { return c.times(name), nil })
 	handle("POST", "{name}/snapshots", func(w http.ResponseWriter, r *http.Request, name string) (any, error) {
 		defer c.receiver.receipt(name, w)()
 		return c.receiver.receive(r, name)
@@ -184,7 +183,7 @@ func (c *Copier) soon(ctx context.Context, check func(*lifecycle.View) error) er
 	})
 }
 
-// receive takes a snapshot. It is kept beside the head until the next one comes, or a commit.
+// receive takes a snapshot. It is kept beside the head until a commit, or until the next one comes.
 func (rc *receiver) receive(r *http.Request, name string) (got volume.Snapshot, err error) {
 	ctx := r.Context()
 	if err := rc.soon(ctx, func(v *lifecycle.View) error { return lifecycle.Receivable(v, name) }); err != nil {
@@ -205,14 +204,7 @@ func (rc *receiver) receive(r *http.Request, name string) (got volume.Snapshot, 
 	if err != nil {
 		rc.cfg.Log.Warn("old copies of a volume are not deleted", "volume", name, "err", err)
 	}
-	if r.URL.Query().Has(commitFollows) {
-		return got, nil
-	}
-	head := lifecycle.Position{Snapshot: got.ID}
-	if _, s := rc.lookup(name); s != nil {
-		head.Epoch = s.Epoch().Number
-	}
-	return got, rc.commit(ctx, lifecycle.Commit{Heads: map[string]lifecycle.Position{name: head}})
+	return got, nil
 }
 
 // expect prepares the ledger for a snapshot. announced is its commit as JSON; "": that is not known.

@@ -51,7 +51,6 @@ type site struct {
 	mu     sync.Mutex
 	peers  map[string]*peer
 	cut    map[string]bool // nobody reaches them
-	old    map[string]bool // they know only what earlier versions do
 	wire   *wire
 	user   string // the peer with a pod
 	behind error  // why the API may not be up to date
@@ -103,7 +102,7 @@ func newSite(t *testing.T, names ...string) *site {
 	versioned(&kept.Fake, kept.Tracker())
 	s := &site{
 		t: t, client: client, kept: fakeSnapshots{kept}, factory: informers.NewSharedInformerFactory(client, 0), room: 1 << 40,
-		dirs: map[string]string{}, peers: map[string]*peer{}, cut: map[string]bool{}, old: map[string]bool{},
+		dirs: map[string]string{}, peers: map[string]*peer{}, cut: map[string]bool{},
 	}
 	stop := make(chan struct{})
 	t.Cleanup(func() { close(stop); s.factory.Shutdown() })
@@ -185,7 +184,7 @@ func (s *site) start(name string) {
 
 func (s *site) do(from, to string, req *http.Request) (*http.Response, error) {
 	s.mu.Lock()
-	p, cut, old, line := s.peers[to], s.cut[to] || s.cut[from], s.old[to], s.wire
+	p, cut, line := s.peers[to], s.cut[to] || s.cut[from], s.wire
 	s.mu.Unlock()
 	if cut || p == nil {
 		return nil, errors.New("no route to host")
@@ -194,11 +193,6 @@ func (s *site) do(from, to string, req *http.Request) (*http.Response, error) {
 		req.Body = io.NopCloser(line.carry(req.Body))
 	}
 	req.URL.Scheme, req.URL.Host = "http", strings.TrimPrefix(p.web.URL, "http://")
-	if old {
-		if req.URL.RawQuery = ""; slices.Contains([]string{"commit", "heads", "part", "inventory"}, filepath.Base(req.URL.Path)) {
-			req.URL.Path = "/nothing"
-		}
-	}
 	return http.DefaultClient.Do(req)
 }
 

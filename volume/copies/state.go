@@ -3,56 +3,17 @@ package copies
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"net/http"
 	"slices"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-
-	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 	"github.com/rundigitalplatform/rookery/volume/store/engine"
 )
 
-// State is how a peer's copy of a volume is.
-type State struct {
-	Peer string
-	At   time.Time // when it was all that there was; zero: there is no copy yet
-}
-
-// States asks the home of a volume for its copies, and the copies themselves for what that does not know.
-func (c *Copier) States(ctx context.Context, pv *v1.PersistentVolume) (all []State, unknown map[string]error) {
-	known, unknown := c.times(volume.Name(pv)), map[string]error{}
-	if home := volume.Home(pv); home != c.cfg.Peer {
-		if err := c.remote.ask(ctx, home, http.MethodGet, volume.Name(pv)+"/copies", nil, &known); err != nil {
-			c.cfg.Log.Debug("the home of a volume does not tell of its copies", "volume", pv.Name, "err", err)
-		}
-	}
-	for _, peer := range volume.Copies(pv) {
-		s := State{Peer: peer, At: known[peer]}
-		if s.At.IsZero() {
-			report, err := c.Heads(ctx, peer, []string{volume.Name(pv)})
-			if err != nil {
-				unknown[peer] = err
-				continue
-			}
-			s.At = taken(report.Heads[volume.Name(pv)].Snapshot)
-		}
-		all = append(all, s)
-	}
-	return all, unknown
-}
-
-// taken is when a snapshot was, by the clock of the peer that took it; zero: it is none.
-func taken(id string) time.Time {
-	s, _ := volume.ParseSnapshot(id)
-	return s.Taken
-}
-
-// Room is how many bytes more of volumes a peer's disk has room for. Peers of earlier versions do not say it.
+// Room is how many bytes more of volumes a peer's disk has room for.
 func (c *Copier) Room(ctx context.Context, peer string) (bytes int64, err error) {
 	if peer == c.cfg.Peer {
 		return c.cfg.Room()
@@ -78,25 +39,14 @@ func (c *Copier) Lags() map[string]map[string]time.Duration {
 	return lifecycle.Lags(c.view())
 }
 
-// times are those at which other peers' copies of a volume were up to date last.
-func (c *Copier) times(name string) map[string]time.Time {
-	out := map[string]time.Time{}
-	for peer, lag := range c.Lags()[name] {
-		out[peer] = time.Now().Add(-lag)
-	}
-	return out
-}
-
 // Heads is what a peer says it holds of volumes.
 func (c *Copier) Heads(ctx context.Context, peer string, names []string) (report lifecycle.Report, err error) {
 	if peer == c.cfg.Peer {
 		report.Heads, err = c.heads(ctx, names)
 		return report, err
 	}
-	if err = c.remote.call(ctx, peer, "heads", names, &report.Heads); !unknown(err) {
-		return report, err
-	}
-	return volume.NewestHeads(ctx, peer, names, c.Snapshots)
+	err = c.remote.call(ctx, peer, "heads", names, &report.Heads)
+	return report, err
 }
 
 func (c *Copier) heads(ctx context.Context, names []string) (map[string]lifecycle.Position, error) {
@@ -130,7 +80,7 @@ func (c *Copier) reportOf(ctx context.Context, a lifecycle.Action) (lifecycle.Re
 		return answer, err
 	}
 	inv, err := c.Inventory(ctx, a.Peer, false)
-	if err != nil && !errors.Is(err, ErrNoInventory) {
+	if err != nil {
 		return answer, err
 	}
 	answer.Entries, answer.Epochs = map[string]lifecycle.Entry{}, epochs
@@ -204,7 +154,7 @@ type Inventory struct {
 	// Damage is what scrubs have found within the last day, by volume. Unscrubbed is why the last one has failed.
 	Damage     map[string]inventory.Damage `json:"damage,omitempty"`
 	Unscrubbed string                      `json:"unscrubbed,omitempty"`
-	// Pools are its disks. Earlier versions list none.
+	// Pools are its disks.
 	Pools []inventory.Pool `json:"pools,omitempty"`
 }
 
@@ -219,17 +169,12 @@ type Data struct {
 // full is the room below which a store is, in bytes.
 const full = 64 << 20
 
-// ErrNoInventory is that a peer is of a version that has none.
-var ErrNoInventory = errors.New("it is of an earlier version")
-
 // Inventory asks a peer. sizes: it also counts the bytes of kept data where that takes long.
 func (c *Copier) Inventory(ctx context.Context, peer string, sizes bool) (inv Inventory, err error) {
 	if peer == c.cfg.Peer {
 		return c.inventory(ctx, sizes)
 	}
-	if err = c.remote.call(ctx, peer, "inventory", sizes, &inv); unknown(err) {
-		err = ErrNoInventory
-	}
+	err = c.remote.call(ctx, peer, "inventory", sizes, &inv)
 	return inv, err
 }
 

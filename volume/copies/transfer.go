@@ -61,12 +61,12 @@ func (s *sender) transfer(ctx context.Context, a lifecycle.Action) func() error 
 	return func() error {
 		defer cancel()
 		began := time.Now()
-		legacy, err := s.sync(ctx, t, a)
+		err := s.sync(ctx, t, a)
 		if took := time.Since(began).Round(time.Second); took >= lifecycle.Every {
 			s.cfg.Log.Info("a large copy of a volume has ended", "volumes", a.Volumes, "peer", a.Peer, "took", took, "err", err)
 		}
 		if err == nil {
-			s.remember(func(m lifecycle.Memories) { m.Synced(a, legacy, s.now()) })
+			s.remember(func(m lifecycle.Memories) { m.Synced(a, s.now()) })
 		} else if ctx.Err() == nil {
 			s.remember(func(m lifecycle.Memories) { m.Failed(a, s.now()) })
 		}
@@ -90,29 +90,28 @@ func (c *Copier) compare(ctx context.Context, a lifecycle.Action) error {
 	return nil
 }
 
-// sync sends the snapshots that a peer lacks, and has it make them its heads. legacy: it is of a version without commits,
-// which takes its newest snapshots for that.
-func (s *sender) sync(ctx context.Context, t *transfer, a lifecycle.Action) (legacy bool, err error) {
+// sync sends the snapshots that a peer lacks, and has it make them its heads.
+func (s *sender) sync(ctx context.Context, t *transfer, a lifecycle.Action) (err error) {
 	if !a.Urgent {
 		done, err := s.turns.take(ctx, time.Second) // nobody waits for a large one, or for a peer that is silent
 		if err != nil {
-			return false, err
+			return err
 		}
 		defer done()
 	}
 	if err := s.askForRoom(ctx, t, a.Peer); err != nil {
-		return false, err
+		return err
 	}
 	defer s.line.join()()
 	if ledger.Announceable(a.Commit, a.Peer) {
 		if t.commit, err = json.Marshal(a.Commit); err != nil {
-			return false, err
+			return err
 		}
 		s.remember(func(memory lifecycle.Memories) { memory.Offering(a) })
 	}
 	for _, name := range a.Volumes {
 		if err := s.send(ctx, t, route{name, a.Peer}, t.heads[name].Snapshot, a.Source.Name); err != nil {
-			return false, err
+			return err
 		}
 	}
 	s.remember(func(memory lifecycle.Memories) { memory.Offering(a) })
@@ -120,10 +119,7 @@ func (s *sender) sync(ctx context.Context, t *transfer, a lifecycle.Action) (leg
 	if peerhttp.Status(err) == http.StatusConflict {
 		s.remember(func(memory lifecycle.Memories) { memory.Refused(a) })
 	}
-	if unknown(err) {
-		return true, nil
-	}
-	return false, err
+	return err
 }
 
 // reading notes that a stream is made of a volume, which may outlast its transfer for a moment.

@@ -15,8 +15,7 @@ import (
 // headroom: that may be the round that deletes files.
 const worthAsking = 4 << 20
 
-// askForRoom returns an error if a peer has no room for all heads of a transfer. One of an earlier version does not
-// say, and stops the stream when it is full.
+// askForRoom returns an error if a peer has no room for all heads of a transfer.
 func (s *sender) askForRoom(ctx context.Context, t *transfer, peer string) error {
 	var needs []need
 	var total int64
@@ -30,10 +29,7 @@ func (s *sender) askForRoom(ctx context.Context, t *transfer, peer string) error
 	if total < worthAsking {
 		return nil
 	}
-	if err := s.remote.call(ctx, peer, "admit", needs, new(struct{})); !unknown(err) {
-		return err
-	}
-	return nil
+	return s.remote.call(ctx, peer, "admit", needs, new(struct{}))
 }
 
 // need estimates what a snapshot adds on a peer. What cannot be measured counts as nothing: the peer still stops a

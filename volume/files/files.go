@@ -27,6 +27,10 @@ type Replicated interface {
 	Open(ctx context.Context, pv *v1.PersistentVolume) (string, error)
 	// Now is the path of a snapshot that lasts until done is called.
 	Now(ctx context.Context, name string) (path string, done func() error, err error)
+	// Snapshot is like Now, but gives out the snapshot without making files of it.
+	Snapshot(ctx context.Context, name string) (path string, done func() error, err error)
+	// Outdated reports whether a path from Open no longer leads to the volume's files.
+	Outdated(name, path string) bool
 }
 
 // Agent runs the pods. The node's agent is one.
@@ -138,10 +142,9 @@ func (v *Volumes) Open(ctx context.Context, pv *v1.PersistentVolume) (string, er
 	return path, nil
 }
 
-// Outdated is that of the replicated volumes, if they have one: a path of Open is no longer the way to the files.
+// Outdated reports whether a path from Open no longer leads to the files of a replicated volume.
 func (v *Volumes) Outdated(name, path string) bool {
-	replicated, can := v.cfg.Replicated.(interface{ Outdated(name, path string) bool })
-	return can && replicated.Outdated(name, path)
+	return v.cfg.Replicated.Outdated(name, path)
 }
 
 func (v *Volumes) open(ctx context.Context, pv *v1.PersistentVolume) (string, error) {
@@ -192,20 +195,13 @@ func (v *Volumes) Visit(ctx context.Context, name string, read func(dir string, 
 	return errors.Join(read(path, false), done())
 }
 
-// snapshotter is a [Replicated] that gives out a snapshot without making files of it.
-type snapshotter interface {
-	Snapshot(ctx context.Context, name string) (path string, done func() error, err error)
-}
-
 // Snapshot is the path of a replicated volume's files as they are now, until done is called.
 func (v *Volumes) Snapshot(ctx context.Context, name string) (path string, done func() error, err error) {
-	if s, ok := v.cfg.Replicated.(snapshotter); ok {
-		if path, done, err = s.Snapshot(ctx, name); err != nil || !archive.Staged(path) {
-			return path, done, err
-		}
-		if err := done(); err != nil { // an import has to be completed, which a snapshot does not allow
-			return "", nil, err
-		}
+	if path, done, err = v.cfg.Replicated.Snapshot(ctx, name); err != nil || !archive.Staged(path) {
+		return path, done, err
+	}
+	if err := done(); err != nil { // an import has to be completed, which a snapshot does not allow
+		return "", nil, err
 	}
 	if path, done, err = v.cfg.Replicated.Now(ctx, name); err != nil {
 		return "", nil, err

@@ -37,6 +37,11 @@ func (s oneVolume) Path(string) (string, error)                 { return s.dir, 
 func (s oneVolume) Create(context.Context, string, int64) error { return os.MkdirAll(s.dir, 0o700) }
 func (s oneVolume) Remove(context.Context, string) error        { return os.RemoveAll(s.dir) }
 
+// noReplicas stands in for the replicated volumes of a peer that has none.
+type noReplicas struct{ Replicated }
+
+func (noReplicas) Outdated(_, _ string) bool { return false }
+
 // usedBy is an agent whose pod of that name uses every claim.
 type usedBy string
 
@@ -71,7 +76,7 @@ func newSite(t *testing.T, awaits bool) site {
 	s := site{t: t, name: pv.Name, dir: t.TempDir(), archive: packed.Bytes()}
 	s.Volumes = New(Config{
 		Self: "h1", Client: fake.NewClientset(pv), Cached: corelisters.NewPersistentVolumeLister(cached),
-		Local: oneVolume{dir: s.dir}, Agent: usedBy(""),
+		Local: oneVolume{dir: s.dir}, Replicated: noReplicas{}, Agent: usedBy(""),
 		Live: func(name, dir string) (plain.Live, error) { return plain.Live{Name: name, Dir: dir}, nil },
 	})
 	return s

@@ -115,7 +115,7 @@ func (v *Volumes) Fill(ctx context.Context, name string, r io.Reader) error {
 			return err
 		}
 	}
-	if err := archive.StageAwaited(ctx, r, path, func() bool { return v.podMayWait(ctx, pv) }); err != nil {
+	if err := archive.Stage(ctx, r, path, func() bool { return v.podMayWait(ctx, pv) }); err != nil {
 		return explainQuota(err)
 	}
 	moved := v.Moving()

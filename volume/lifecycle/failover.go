@@ -138,8 +138,6 @@ func (p *planner) choose(g group, candidates []string) {
 		switch {
 		case !p.Peers[peer].Alive:
 			lacks = append(lacks, peer+" is away too")
-		case g.synchronous() && p.Peers[peer].NoJournal && !p.ordered(g):
-			lacks = append(lacks, peer+" runs a version without synchronous volumes")
 		case !answered:
 			p.do(Action{Kind: Ask, Volumes: g.names(), Peer: peer})
 			asked = false
@@ -155,7 +153,7 @@ func (p *planner) choose(g group, candidates []string) {
 			}
 			heads[peer] = each(g, func(r *Record) Position { return report.Heads[r.Name] })
 			if how.to == "" || slices.CompareFunc(heads[peer], how.from, Position.Compare) > 0 {
-				how.to, how.from, how.legacy = peer, heads[peer], report.Legacy
+				how.to, how.from = peer, heads[peer]
 			}
 		}
 	}
@@ -188,7 +186,7 @@ func (p *planner) choose(g group, candidates []string) {
 	}
 	how.event = Event{Reason: "MovedFromCopy", Warning: true, Snapshot: how.from[0].Snapshot,
 		Message: fmt.Sprintf("The volume failed over to %s. Writes that only %s has are saved when it returns", how.to, from)}
-	how.lossless = g.synchronous() && g.inSync(how.to) && !p.Peers[how.to].NoJournal && !g.any((*Record).manual)
+	how.lossless = g.synchronous() && g.inSync(how.to) && !g.any((*Record).manual)
 	if how.lossless {
 		how.event.Message = fmt.Sprintf("The volume failed over from %s to %s, with every write that was synced", from, how.to)
 		how.event.Lossless = true

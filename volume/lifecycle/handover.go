@@ -13,7 +13,7 @@ const asking = 5 * time.Second
 // destination is the peer that a group is to move to; "": it stays.
 func (p *planner) destination(g group) string {
 	takes := func(peer string) bool {
-		return peer != p.Self && p.Peers[peer].Alive && !p.shuns(g, peer) && !p.tooOld(g, peer)
+		return peer != p.Self && p.Peers[peer].Alive && !p.shuns(g, peer)
 	}
 	for _, r := range g {
 		if takes(r.Target) {
@@ -78,7 +78,6 @@ func (p *planner) planned(g group, to string) promotion {
 	for _, peer := range g.copies() {
 		move.inSync = with(move.inSync, peer, p.has(g, peer) && p.heard(g, peer) < trusted)
 	}
-	move.legacy = p.Memory.get(g[0].Name).Acks[to].Legacy
 	return move
 }
 
@@ -91,7 +90,6 @@ type promotion struct {
 	inSync   []string // other peers that have from
 	demoted  bool     // the primary before lives, and becomes a copy
 	lossless bool     // see [Epoch]
-	legacy   bool     // the new one is of a version without epochs
 	event    Event
 
 	handedOver bool // see [Epoch]
@@ -106,7 +104,7 @@ func (p *planner) promote(g group, how promotion) {
 			copies = append(copies, r.Primary())
 		}
 		copies = with(copies, how.to, false)
-		next := Promotion{Copies: copies, Unwatched: how.legacy, Epoch: Epoch{
+		next := Promotion{Copies: copies, Epoch: Epoch{
 			Number: max(r.Epoch().Number, how.from[i].Epoch) + 1, Primary: how.to, From: how.from[i],
 			Lossless: how.lossless, HandedOver: how.handedOver,
 		}}

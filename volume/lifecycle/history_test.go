@@ -29,7 +29,7 @@ func TestAHistoryIsSentFromTheNewestToTheOldest(t *testing.T) {
 		if a := only(t, syncs, Sync); a.Volumes[0] != want {
 			t.Fatalf("it sends %v, not %s", a.Volumes, want)
 		}
-		v.Memory.Synced(syncs[0], false, v.Now)
+		v.Memory.Synced(syncs[0], v.Now)
 	}
 }
 

@@ -47,7 +47,6 @@ type Ack struct {
 	Offered bool          // it may have got a head from this process
 	// Failing and Failed are the first and the last of the syncs that have failed since one has succeeded.
 	Failing, Failed time.Duration
-	Legacy          bool // it is of a version without epochs
 
 	firstOffer, lastOffer string // of the heads that it has been offered since it acknowledged one
 	refused               bool   // it has refused the last commit
@@ -143,10 +142,10 @@ func (m Memories) offer(a Action, offered bool) {
 }
 
 // Synced notes a [Sync] that has succeeded.
-func (m Memories) Synced(a Action, legacy bool, now time.Duration) {
+func (m Memories) Synced(a Action, now time.Duration) {
 	for name, head := range a.Commit.Heads {
 		mem := m.Of(name)
-		ack := Ack{Head: head, At: a.At, Heard: now, Offered: true, Legacy: legacy}
+		ack := Ack{Head: head, At: a.At, Heard: now, Offered: true}
 		if mem.Head == head.Snapshot {
 			ack.At = max(ack.At, mem.Checked)
 		}

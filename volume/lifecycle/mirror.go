@@ -64,8 +64,7 @@ func (p *planner) follows(g group, peer string) bool {
 
 // suits tells whether a peer may be a mirror of a group.
 func (p *planner) suits(g group, peer string) bool {
-	return !p.tooOld(g, peer) &&
-		g.all(func(r *Record) bool { return slices.Contains(r.Copies, peer) && !slices.Contains(r.Stopped, peer) })
+	return g.all(func(r *Record) bool { return slices.Contains(r.Copies, peer) && !slices.Contains(r.Stopped, peer) })
 }
 
 // mirrored tells whether the records of a group name a peer as one for which writes wait.
@@ -94,7 +93,7 @@ func (p *planner) awaitsMark(g group) bool {
 // first. Taking it out of those is then a change of the record, after which no earlier write that adds it can succeed.
 func (p *planner) promotable(g group, peer string) bool {
 	switch m := p.mirror(g, peer); {
-	case !g.mirrored(peer) || m.Stalled || p.tooOld(g, peer):
+	case !g.mirrored(peer) || m.Stalled:
 		return false
 	case g.inSync(peer):
 		return true

@@ -44,7 +44,7 @@ func (p *planner) hasPreferred(g group, peer string) bool {
 // unsuited tells whether a peer gets no new copy of a group, for lack of a pool. A snapshot fits any: it cannot be told
 // to ask for another one.
 func (p *planner) unsuited(g group, peer string) bool {
-	return !g[0].Frozen && p.lacksPool(g, peer) != "" || p.tooOld(g, peer)
+	return !g[0].Frozen && p.lacksPool(g, peer) != ""
 }
 
 // poolless names a pool for lack of which a group has too few peers for its copies; "": there is none.

@@ -272,12 +272,12 @@ func (p *planner) regroup(g group) []group {
 }
 
 // pinned tells whether a group is to be [State.Pinned] whatever its claims say. Of two peers only one votes: with a lease,
-// the loss of that one would stop pods on the other. The other peer has to be of a version that knows of this.
+// the loss of that one would stop pods on the other. The pin begins when the other peer has a copy.
 func (p *planner) pinned(g group) bool {
 	return len(p.Peers) == 2 && g.all(func(r *Record) bool {
 		for peer, ack := range p.Memory.get(r.Name).Acks {
 			if _, member := p.Peers[peer]; member && ack.Head.Epoch > 0 {
-				return !ack.Legacy
+				return true
 			}
 		}
 		return r.Pinned

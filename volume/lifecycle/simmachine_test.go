@@ -410,7 +410,7 @@ func (m *machine) commit(j *job, to *machine) error {
 	if m.unlucky(20) {
 		return errLost
 	}
-	m.view.Memory.Synced(j.Action, false, m.now-m.began)
+	m.view.Memory.Synced(j.Action, m.now-m.began)
 	return nil
 }
 

@@ -96,11 +96,6 @@ func (p *planner) enforces(g group) bool {
 // switches tells whether a group is about to be recorded as synchronous.
 func (p *planner) switches(g group) bool { return p.enforces(g) && !g.synchronous() }
 
-// tooOld tells whether a peer's version cannot keep a group synchronous.
-func (p *planner) tooOld(g group, peer string) bool {
-	return p.Peers[peer].NoJournal && g.synchrony() != ""
-}
-
 // journalReady says why the files of a group are not served as its claims ask.
 func (p *planner) journalReady(g group) error {
 	switch wanted := g.synchrony() != ""; {

@@ -57,7 +57,6 @@ func TestWhoIsWaitedFor(t *testing.T) {
 		{"no failover is wanted, and it is not pinned yet", exact, records(func(r *Record) { r.Wait = true }), "[h2], [h2]", "h2"},
 		{"it is pinned", exact, records(func(r *Record) { r.Wait, r.Pinned = true, true }), "", "nobody"},
 		{"turned off", exact, records(func(r *Record) { r.Synchrony = "" }), "[], [h2]", "h2"},
-		{"an earlier version", exact, func(v *View) { v.Peers["h2"] = Peer{Alive: true, NoJournal: true} }, "[], []", "h2"},
 		{"after a failover", exact, records(func(r *Record) {
 			*r = r.Promoted(Promotion{Epoch: Epoch{Number: 2, Primary: "h2"}})
 		}), "", "ever"},

@@ -14,15 +14,9 @@ func (p *planner) unsynchronous(g group, risk Risk) Risk {
 	}), " and ") + " lets it go on alone"
 	switch wanted := g.synchrony(); {
 	case wanted == "":
-	case p.tooOld(g, primary):
-		return Risk{What: "is not synchronous: its peer " + primary + " runs an earlier version",
-			Do: "upgrade " + primary, Alone: risk.Alone}
 	case !g.synchronous():
 		return Risk{What: "is not synchronous yet: pods or programs on " + primary + " have its files from before",
 			Do: "wait while its pods restart, and close the files in its folder", Alone: risk.Alone}
-	case !copied && len(g.copies()) == 0 && p.onlyOld(g):
-		return Risk{What: "is synchronous, and has no copy: the other peers run an earlier version",
-			Do: "upgrade them", Alone: true, Stuck: true}
 	case !copied && wanted == Strict && risk.What == "":
 		return Risk{What: "acknowledges no write: it is strictly synchronous, and there is no other peer for a copy",
 			Do: "add a peer; or " + relax, Alone: true, Stuck: true}
@@ -36,14 +30,4 @@ func (p *planner) unsynchronous(g group, risk Risk) Risk {
 		risk.What = "acknowledges writes that only " + primary + " has, although it is synchronous. It " + risk.What
 	}
 	return risk
-}
-
-// onlyOld tells whether a group would have a peer for a copy if that were upgraded.
-func (p *planner) onlyOld(g group) bool {
-	for name, peer := range p.Peers {
-		if peer.Ready && p.tooOld(g, name) {
-			return p.stuck(g)
-		}
-	}
-	return false
 }

@@ -60,9 +60,7 @@ type Peer struct {
 	Yielding bool // it counts as dead although it runs, and lets its lease expire
 	// Restarting: only its daemon is away, and has said that it comes back at once.
 	Restarting bool
-	// NoJournal: it is of a version without synchronous volumes.
-	NoJournal bool
-	Pools     Pools
+	Pools      Pools
 	// Awaited is for how much longer its volumes wait for it after an outage of the site; 0: they do not.
 	Awaited time.Duration
 }
@@ -116,7 +114,6 @@ func (l Local) exists() bool { return l.Files || len(l.Snapshots) > 0 }
 // Report is what a peer says it holds, by volume.
 type Report struct {
 	Heads  map[string]Position
-	Legacy bool // it is of a version without epochs: all that is known of its heads is their IDs
 	Failed bool // it did not answer
 	// Entries are the answer to an [Ask] with Compare, and nil in others.
 	Entries map[string]Entry

@@ -95,7 +95,7 @@ func (s *Server) NeedLease() bool { return s.leased.Load() > 0 }
 const forwarded = "Rookery-Forwarded"
 
 // ServeHTTP answers a route with {namespace} and {name}: a claim, or with ?snapshot a VolumeSnapshot. With ?readonly
-// nothing can be changed. It never answers 404, by which a client knows an earlier version.
+// nothing can be changed. It never answers 404, which 0.5.0 reports as a missing route.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Upgrade") != mountwire.Protocol {
 		http.Error(w, "this route speaks "+mountwire.Protocol+": use this peer's version of rookery", http.StatusBadRequest)

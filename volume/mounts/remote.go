@@ -59,13 +59,10 @@ func (s *Server) ask(ctx context.Context, to remote, r fileops.Request) (f fileo
 		}
 	case code == http.StatusPreconditionFailed:
 		err = fileops.ErrChanged
-	case code == http.StatusBadRequest && r.Op == fileops.Index: // the path was checked here
-		err = reply.Errorf(http.StatusBadGateway, "%s is on %s, which runs an earlier version: upgrade it", to.has, to.peer)
 	case json.NewDecoder(content).Decode(&refusal) == nil:
 		err = reply.Errorf(code, "%s", refusal.Error)
 	default:
-		err = reply.Errorf(http.StatusBadGateway,
-			"%s is on %s, which answers %s: upgrade it if it runs an earlier version", to.has, to.peer, resp.Status)
+		err = reply.Errorf(http.StatusBadGateway, "%s is on %s, which answers %s: see its log", to.has, to.peer, resp.Status)
 	}
 	return f, nil, cmp.Or(err, content.Close())
 }

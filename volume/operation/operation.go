@@ -14,9 +14,6 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 )
 
-// Feature is declared by the Node of a peer that runs operations.
-const Feature = "RookeryOperations"
-
 // ErrCalledOff ends an operation whose request was withdrawn. It counts as cancelled.
 var ErrCalledOff = errors.New("it was cancelled")
 
@@ -69,7 +66,7 @@ func (s Step) Onwards() []Step {
 	return all[max(slices.Index(all, s), 0):]
 }
 
-// Position is how far an operation is. Earlier versions drop it when they write the record.
+// Position is how far an operation is.
 type Position struct {
 	Step Step `json:"step,omitempty"`
 	// Failure is why Step has failed. Only the release is left then.
@@ -120,8 +117,7 @@ type Operation struct {
 	Locks []string `json:"locks,omitempty"`
 	// Urgent operations end an outage, so they do not wait for those that relocate or are inline. These make way.
 	Urgent bool `json:"urgent,omitempty"`
-	// Peer has accepted it. That peer runs it while it is Pinned, for a file that the leader may not reach, and while the
-	// leader lacks the [Feature].
+	// Peer has accepted it. That peer runs it while it is Pinned, for a file that the leader may not reach.
 	Peer   string `json:"peer,omitempty"`
 	Pinned bool   `json:"pinned,omitempty"`
 	// Seen says that a person was told how it has ended.

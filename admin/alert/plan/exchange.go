@@ -65,7 +65,7 @@ func (m *Machine) Hear(now time.Time, n Note) {
 	}
 }
 
-// Exchanged ends an exchange of [Actions]. answer is nil if there was none, as from a peer of an older version.
+// Exchanged ends an exchange of [Actions]. answer is nil if there was none.
 func (m *Machine) Exchanged(now time.Time, peer string, answer *Note) {
 	if answer != nil {
 		m.Hear(now, *answer)

@@ -18,13 +18,8 @@ import (
 func (s *Site) Problems() []adminwire.Problem {
 	p, _, err := s.read()
 	owner, _ := p.directory()
-	switch leader := s.cfg.OldLeader(); {
+	switch {
 	case err != nil || p.To == "" || p.Off || s.cfg.Suspended != nil: // the scheduler tells the error
-	case leader != "":
-		return []adminwire.Problem{{
-			ID: "backup/version", What: "the leader " + leader + " runs an older version, which ignores the backup schedule",
-			Do: "upgrade it with `rookery upgrade`",
-		}}
 	case owner != "" && owner != s.cfg.Self && !slices.Contains(s.cfg.Roster.Living(), owner):
 		return []adminwire.Problem{{
 			ID:   "backup/on/" + owner,

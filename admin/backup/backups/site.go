@@ -48,8 +48,6 @@ type Config struct {
 	DataDir   string // this peer's
 	// Pools returns the directories of this peer's pools, by name.
 	Pools func() map[string]string
-	// OldLeader names the leader if its version ignores the schedule.
-	OldLeader func() string
 	// Suspended is why no backups are made, whatever the schedule says. The destination is only read then. It may be nil.
 	Suspended error
 }

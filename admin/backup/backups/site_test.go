@@ -53,7 +53,7 @@ func newWorld(t *testing.T, own schedule.Settings) *world {
 		t.Fatal(err)
 	}
 	for name, roster := range map[string]others{"h1": {"h2", "h3"}, "h2": {"h1", "h3"}, "h3": {"h1", "h2"}} {
-		w.sites[name], w.muxes[name] = New(Config{Self: name, Own: own, Store: w.store, Keys: keys, Roster: roster, OldLeader: func() string { return "" },
+		w.sites[name], w.muxes[name] = New(Config{Self: name, Own: own, Store: w.store, Keys: keys, Roster: roster,
 			Pools: func() map[string]string { return nil },
 			Do:    func(_ string, r *http.Request) (*http.Response, error) { return w.RoundTrip(r) }}), http.NewServeMux()
 		w.sites[name].Register(w.muxes[name])
@@ -154,19 +154,19 @@ func TestAMistakeChangesNothing(t *testing.T) {
 	w, dir, key := newWorld(t, schedule.Settings{}), t.TempDir(), []byte("correct horse")
 	w.muxes["h3"] = http.NewServeMux()
 	for want, change := range map[string]adminwire.BackupChange{
-		"name a destination":       {Keep: new(3)},
-		"no backup schedule":       {Now: true},
-		"give a passphrase":        {To: dir},
-		"absolute path":            {To: "backups", Key: key},
-		"or s3://":                 {To: "smb://nas/backups", Key: key},
-		"mount its share":          {To: "nas:/backups", Key: key},
-		"at least a minute":        {To: dir, Key: key, Every: new(time.Second)},
-		"at least one":             {To: dir, Key: key, Keep: new(0)},
-		"an SSH key":               {To: dir, Key: []byte("ssh-ed25519 AAAAC3")},
-		"the right file":           {To: dir, Key: bytes.Repeat(key, 2000)},
-		"give both":                {To: dir, Key: key, AccessKey: "a"},
-		"name one with --restic":   {To: dir, Key: key, ResticPassword: key},
-		"h3 runs an older version": {To: dir, Key: key},
+		"name a destination":     {Keep: new(3)},
+		"no backup schedule":     {Now: true},
+		"give a passphrase":      {To: dir},
+		"absolute path":          {To: "backups", Key: key},
+		"or s3://":               {To: "smb://nas/backups", Key: key},
+		"mount its share":        {To: "nas:/backups", Key: key},
+		"at least a minute":      {To: dir, Key: key, Every: new(time.Second)},
+		"at least one":           {To: dir, Key: key, Keep: new(0)},
+		"an SSH key":             {To: dir, Key: []byte("ssh-ed25519 AAAAC3")},
+		"the right file":         {To: dir, Key: bytes.Repeat(key, 2000)},
+		"give both":              {To: dir, Key: key, AccessKey: "a"},
+		"name one with --restic": {To: dir, Key: key, ResticPassword: key},
+		"on h3: ":                {To: dir, Key: key},
 	} {
 		_, err := w.on("h1").ChangeBackupSchedule(t.Context(), change)
 		stored, _ := w.store.Get(planKey)

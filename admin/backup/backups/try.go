@@ -65,10 +65,7 @@ func (s *Site) ask(ctx context.Context, peer string, request probe) (f finding, 
 	} else {
 		err = peerhttp.Named(peer, s.cfg.Do).Call(ctx, http.MethodPost, adminwire.Prefix+probeRoute, request, &f)
 	}
-	switch {
-	case peerhttp.Status(err) == http.StatusNotFound:
-		return f, fmt.Errorf("%s runs an older version of Rookery, which would ignore the schedule: upgrade it first", peer)
-	case err != nil:
+	if err != nil {
 		return f, fmt.Errorf("on %s: %w", peer, err)
 	}
 	return f, nil

@@ -124,7 +124,7 @@ func Restore(dir string, keysTo keyring.File, name string, addrs []netip.Addr, b
 		return cluster.Restored(kv)
 	}
 	series := &raftstore.KV{Key: backup.SeriesKey, Value: fmt.Appendf(nil, "%08x", rand.Uint32())}
-	err = raftstore.ImportWith(raftstore.Config{Name: name, Dir: raft}, bytes.NewReader(b.State), restored,
+	err = raftstore.Import(raftstore.Config{Name: name, Dir: raft}, bytes.NewReader(b.State), restored,
 		append(settings, series)...)
 	if err != nil {
 		return err

@@ -33,7 +33,7 @@ type Job struct {
 	Backup     string `json:"backup"` // the name of its file, without ".age"
 	Volume     string `json:"volume"`
 	Claim      string `json:"claim"` // NAMESPACE/NAME
-	// Partial: the caller reads [Saved.Damaged]. Earlier versions do not, so for them such files are an error.
+	// Partial is always true. Without it, 0.5.0 fails instead of reporting [Saved.Damaged].
 	Partial bool `json:"partial,omitempty"`
 }
 
@@ -83,9 +83,6 @@ func (r Repository) Save(ctx context.Context, job Job, from Source) (Saved, erro
 		saved, err = r.save(ctx, c)
 		return err
 	})
-	if err == nil && saved.Damaged != "" && !job.Partial {
-		err = fmt.Errorf("restic cannot read %s: restore or delete these files", saved.Damaged)
-	}
 	return saved, err
 }
 

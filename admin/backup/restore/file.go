@@ -79,13 +79,8 @@ func (f File) ReadState(ctx context.Context, o Options) (*backup.Backup, error) 
 
 // Verify reads the backup as a restore does. The error is nil only if the backup is whole and has all volumes that it
 // was to have. With an error there may still be Contents: what is whole in the file, which a salvage would restore.
-// secretsKeys are tried beside those in the backup.
-func (f File) Verify(ctx context.Context, secretsKeys []keyring.Key) (*Contents, error) {
-	return f.VerifyWith(ctx, Options{SecretsKeys: secretsKeys})
-}
-
-// VerifyWith is [File.Verify] with options. Of a damaged file, Each may get an object twice.
-func (f File) VerifyWith(ctx context.Context, o Options) (*Contents, error) {
+// Of a damaged file, [Options.Each] may get an object twice.
+func (f File) Verify(ctx context.Context, o Options) (*Contents, error) {
 	contents, damage := f.Read(ctx, o)
 	if damage == nil {
 		if err := f.verifyRestic(ctx, contents); err != nil {

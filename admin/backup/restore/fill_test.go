@@ -126,15 +126,15 @@ func TestVerify(t *testing.T) {
 		Progress: func(_ string, n int64, file io.ReadCloser) io.ReadCloser { size = n; return file }}
 	info, err := os.Stat(whole.Address)
 	must(t, err)
-	if c, err := whole.Verify(t.Context(), nil); err != nil || c.Files["pv-a"].Files != 1 || size != info.Size() {
+	if c, err := whole.Verify(t.Context(), Options{}); err != nil || c.Files["pv-a"].Files != 1 || size != info.Size() {
 		t.Errorf("a whole backup of %d bytes: %v, %+v, progress of %d", info.Size(), err, c, size)
 	}
 	_, path := cutOff(t)
-	c, err := File{Address: path}.Verify(t.Context(), nil)
+	c, err := File{Address: path}.Verify(t.Context(), Options{})
 	if !errors.Is(err, backup.ErrDamaged) || c == nil || c.Volumes[0].Lacks != "" || c.Volumes[1].Lacks == "" {
 		t.Errorf("one that is cut off: %v, %+v", err, c)
 	}
-	if c, err := (File{Address: t.TempDir()}).Verify(t.Context(), nil); c != nil || !strings.Contains(fmt.Sprint(err), "backup list") {
+	if c, err := (File{Address: t.TempDir()}).Verify(t.Context(), Options{}); c != nil || !strings.Contains(fmt.Sprint(err), "backup list") {
 		t.Errorf("a directory: %v", err)
 	}
 }

@@ -29,7 +29,7 @@ func TestOnlyASnapshotThatWasReadIsVerified(t *testing.T) {
 	file.Restic = func(_ context.Context, _ backup.Repository, v backup.Volume) error {
 		return map[string]error{"bbbb": errors.New("a pack is missing")}[v.Snapshot]
 	}
-	c, err = file.Verify(t.Context(), nil)
+	c, err = file.Verify(t.Context(), Options{})
 	if _, read := c.Files["pv-a"]; !read || len(c.Files) != 1 || !strings.Contains(fmt.Sprint(err), "shop/b: a pack is missing") {
 		t.Errorf("verified %v: %v", c.Files, err)
 	}

@@ -225,14 +225,9 @@ func (w watchedStore) Get(ctx context.Context, name string) (io.ReadCloser, erro
 	return w.saver.watch("Reading the backup back", blobstore.Size(file), file), nil
 }
 
-// List returns the files in a directory or a bucket that are named as backups are, of any cluster, by name.
-func List(ctx context.Context, address string) ([]blobstore.File, error) {
-	files, _, err := ListMarked(ctx, address)
-	return files, err
-}
-
-// ListMarked is [List], and tells by name which backups were marked as incomplete when they were made.
-func ListMarked(ctx context.Context, address string) (files []blobstore.File, marked map[string]bool, err error) {
+// List returns the files in a directory or a bucket that are named as backups are, of any cluster, by name. marked has
+// the names of those that were marked as incomplete when they were made.
+func List(ctx context.Context, address string) (files []blobstore.File, marked map[string]bool, err error) {
 	store, err := blobstore.Open(address)
 	if err != nil {
 		return nil, nil, err
@@ -240,7 +235,7 @@ func ListMarked(ctx context.Context, address string) (files []blobstore.File, ma
 	return ListIn(ctx, store)
 }
 
-// ListIn is [ListMarked] of a store that is open.
+// ListIn is [List] of a store that is open.
 func ListIn(ctx context.Context, store blobstore.Store) (files []blobstore.File, marked map[string]bool, err error) {
 	all, err := store.List(ctx)
 	marked = map[string]bool{}

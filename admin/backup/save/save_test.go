@@ -97,7 +97,7 @@ func TestSavedWithAPublicKeyIsReadBack(t *testing.T) {
 		t.Errorf("progress of %q, after\n%s", watched, &out)
 	}
 	file := restore.File{Address: filepath.Join(dir, saved.Name), Key: keyOf(t, pair.String())}
-	if _, err := file.Verify(t.Context(), nil); err != nil {
+	if _, err := file.Verify(t.Context(), restore.Options{}); err != nil {
 		t.Error(err)
 	}
 }
@@ -117,7 +117,7 @@ func TestDeletedVolumeFailsOnlyIfItWasNamed(t *testing.T) {
 			t.Errorf("named %v: %v", named, lacks)
 		}
 	}
-	if all, err := List(t.Context(), dir); err != nil || len(all) != 2 {
+	if all, _, err := List(t.Context(), dir); err != nil || len(all) != 2 {
 		t.Errorf("two backups, within a second as a rule, are listed as %v, %v", all, err)
 	}
 }

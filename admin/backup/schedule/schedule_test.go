@@ -237,7 +237,7 @@ func TestAnIncompleteBackupIsMarkedForAsLongAsItIsKept(t *testing.T) {
 	s := newScheduler(t, f)
 	for _, want := range []bool{true, false} {
 		backUps(t, s, 1)
-		files, marked, err := save.ListMarked(t.Context(), s.cfg.Settings.To)
+		files, marked, err := save.List(t.Context(), s.cfg.Settings.To)
 		if err != nil || len(files) != 1 || marked[files[0].Name] != want {
 			t.Errorf("%v, %v, want one that is %v", marked, err, want)
 		}

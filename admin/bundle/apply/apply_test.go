@@ -215,6 +215,15 @@ func TestASiteWithoutKeysKeepsItsVersion(t *testing.T) {
 	w.expect(w.pack(1, "2.0.0", "app:base", ""), "load load load files", "")
 }
 
+func TestOnlyTheLastOldPeerIsUpdated(t *testing.T) {
+	w := newWorld(t)
+	w.peers[1].Version, w.peers[2].Version = "0.4.0", "0.4.0"
+	path := w.pack(1, "1.0.0", "app:base", "")
+	w.expect(path, "", "Upgrade all peers to 0.5.0")
+	w.peers[1].Version = "1.0.0"
+	w.expect(path, "load load load h3 files", "")
+}
+
 // A site that is restored from a backup knows its serial number, and has no images.
 func TestImagesComeAgain(t *testing.T) {
 	w := newWorld(t)

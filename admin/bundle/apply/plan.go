@@ -11,6 +11,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/bundle"
 	"github.com/rundigitalplatform/rookery/admin/machines"
 	"github.com/rundigitalplatform/rookery/admin/machines/fleet"
+	"github.com/rundigitalplatform/rookery/cluster"
 )
 
 // Plan is what a bundle changes beside the objects that its files render to.
@@ -84,6 +85,12 @@ func (p *Plan) note(format string, args ...any) {
 // planUpdates fails for a peer that runs pods and cannot be updated: the files may need the new version.
 func (s Site) planUpdates(ctx context.Context, p *Plan, peers []fleet.Peer) error {
 	carried := len(p.Programs()) > 0
+	var old []error
+	for _, peer := range peers {
+		if err := cluster.CheckVersion(peer.Name, peer.Version); err != nil && peer.Alive {
+			old = append(old, err)
+		}
+	}
 	for _, peer := range peers {
 		if !machines.Newer(p.Version, peer.Version) {
 			continue
@@ -99,6 +106,8 @@ func (s Site) planUpdates(ctx context.Context, p *Plan, peers []fleet.Peer) erro
 			why = fmt.Errorf("the program is in bundle %d or an earlier one", p.Since)
 		case !peer.Alive:
 			why, optional = fmt.Errorf("it is %s", peer.State), peer.Witness
+		case len(old) > 1: // the first to be updated would not start beside the others
+			why, optional = old[0], false
 		default:
 			arch, why = s.Peers.Accepts(ctx, peer.Name, p.Header)
 			optional = peer.Witness

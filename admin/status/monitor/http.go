@@ -21,8 +21,6 @@ const (
 	maxBody = 16 << 20
 )
 
-var errOlder = errors.New("it does not know the request")
-
 // question asks a peer for its report.
 type question struct {
 	Thorough bool     `json:"thorough,omitempty"`
@@ -107,9 +105,5 @@ func (m *Monitor) call(ctx context.Context, limit time.Duration, peer, request s
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	method, path, _ := strings.Cut(request, " ")
-	err := peerhttp.Through(peer, m.cfg.Remote).Limit(maxBody).Call(ctx, method, prefix+path, &in, out) // nil goes as null
-	if peerhttp.Status(err) == http.StatusNotFound {
-		return errOlder
-	}
-	return err
+	return peerhttp.Through(peer, m.cfg.Remote).Limit(maxBody).Call(ctx, method, prefix+path, &in, out) // nil goes as null
 }

@@ -3,7 +3,6 @@ package monitor
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -97,14 +96,6 @@ func (m *Monitor) look(ctx context.Context, site Site, q question) (s sight, new
 
 // unreported is the problem of a peer that lives and does not say how it is.
 func unreported(p adminapi.PeerInfo, err error) adminwire.Problem {
-	if errors.Is(err, errOlder) {
-		return adminwire.Problem{
-			ID: adminwire.PeerID(p.Name, "report"), Severity: adminwire.Remark,
-			What: fmt.Sprintf("peer %s has an older rookery (%s), which does not report its problems to the other peers",
-				p.Name, p.Version),
-			Do: "run `rookery status` there, or update it: `rookery upgrade`",
-		}
-	}
 	return adminwire.Problem{
 		ID: adminwire.PeerID(p.Name, "report"), Early: adminwire.Hidden, Patience: time.Minute,
 		What: fmt.Sprintf("peer %s is up, but does not report its health: %v", p.Name, err), Do: adminwire.ReadLog(p.Name),

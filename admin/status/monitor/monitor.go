@@ -23,7 +23,7 @@ import (
 const (
 	// every is the pause between two looks at a site in which nothing is pending.
 	every = 15 * time.Second
-	// deserted is how long a peer hears from no judge before it judges itself: the first in line may be of an older version.
+	// deserted is how long a peer hears from no judge before it judges itself.
 	deserted = 3 * every
 )
 
@@ -191,7 +191,7 @@ func (m *Monitor) judges(site Site) bool {
 // Status has the judge look now, and returns what lasts. If the judge does not answer, this peer looks itself.
 func (m *Monitor) Status(ctx context.Context) (problems, remarks []adminwire.Problem) {
 	for _, p := range m.fresh(ctx).Problems {
-		switch p = p.WithObject(); { // the judge may be of an earlier version
+		switch {
 		case !p.Ended.IsZero():
 		case p.Severity == adminwire.Remark:
 			remarks = append(remarks, p)

@@ -83,9 +83,6 @@ func (c *Checker) masqueraded() (all []adminwire.Problem) {
 		why := "the tunnel between the two peers carries no packets"
 		cure := fmt.Sprintf("run `rookery check` on %s and %s. Both need the kernel module vxlan, and a firewall must "+
 			"accept 290/udp from the pod range and forward to pods what arrives on rookery-pub", c.cfg.Self, p.Name)
-		if !p.TunnelsClients {
-			why, cure = p.Name+" runs an earlier version", "upgrade "+p.Name
-		}
 		problem := c.problem("client-tunnel/"+p.Name, adminwire.Warning, strings.Join(effects, "; ")+": "+why, cure)
 		problem.Early = adminwire.Hidden
 		all = append(all, problem)

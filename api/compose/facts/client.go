@@ -24,8 +24,8 @@ const (
 var (
 	// ErrForbidden is the answer to a caller who is no administrator.
 	ErrForbidden = errors.New("this needs an administrator's kubeconfig")
-	// ErrOutdated is the answer of a peer whose version lacks the route.
-	ErrOutdated = errors.New("the peer's version is too old for this")
+	// ErrNotRookery is the answer of a server that lacks the route.
+	ErrNotRookery = errors.New("the server is not Rookery")
 )
 
 // Client asks a peer. It may be used concurrently.
@@ -90,7 +90,7 @@ func explain(err error) error {
 	case refused && refusal.Code == http.StatusForbidden:
 		return ErrForbidden
 	case refused && refusal.Code == http.StatusNotFound && refusal.Reason == "":
-		return ErrOutdated
+		return ErrNotRookery
 	}
 	return err
 }

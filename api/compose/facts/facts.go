@@ -28,12 +28,10 @@ type Question struct {
 type Peer struct {
 	Name    string `json:"name"`
 	Version string `json:"version,omitempty"`
-	// Away is why it has not answered. Outdated: it has answered that it does not know the question.
-	Away     string `json:"away,omitempty"`
-	Outdated bool   `json:"outdated,omitempty"`
-	// Folders: it can serve the volumes of live folders.
+	// Away is why it has not answered.
+	Away string `json:"away,omitempty"`
+	// Folders and Borrows are always true. 0.5.0 needs them to give a project live folders.
 	Folders bool `json:"folders,omitempty"`
-	// Borrows: its pods can borrow the claims of other namespaces.
 	Borrows bool `json:"borrows,omitempty"`
 	// Self marks the peer that has asked the others.
 	Self bool `json:"self,omitempty"`
@@ -44,9 +42,9 @@ type Peer struct {
 	Ports        published.Machine `json:"ports,omitzero"`
 	Images       map[string]Image  `json:"images,omitempty"` // without those that it lacks
 	// Answering has the MAC addresses of those who answer for addresses, and are no pods. It is empty for the site's
-	// address and those of Services, from their holder. Earlier versions do not say.
+	// address and those of Services, from their holder.
 	Answering map[netip.Addr]string `json:"answering,omitempty"`
-	// Room is how many bytes more its volumes may have, by their kind. Earlier versions do not say.
+	// Room is how many bytes more its volumes may have, by their kind.
 	Room map[string]int64 `json:"room,omitempty"`
 	// DiskFault is why no container could start on it now, such as "the disk with its containers is full". Earlier
 	// versions do not say.
@@ -59,7 +57,7 @@ type Peer struct {
 const Ports = "ports"
 
 // Answered tells whether the peer has said anything about its machine.
-func (p Peer) Answered() bool { return p.Away == "" && !p.Outdated }
+func (p Peer) Answered() bool { return p.Away == "" }
 
 // File is what one peer has under a path.
 type File struct {
@@ -79,11 +77,11 @@ type Image struct {
 	Created       time.Time `json:"created,omitzero"`
 	Volumes       []string  `json:"volumes,omitempty"` // sorted
 	Ports         []int32   `json:"ports,omitempty"`   // the TCP ports of EXPOSE, sorted
-	// Variables are the names that it sets with ENV, sorted. Earlier versions do not say.
+	// Variables are the names that it sets with ENV, sorted.
 	Variables []string `json:"variables,omitempty"`
 	// Private: it was pulled with a login, which pods need too.
 	Private bool `json:"private,omitempty"`
-	// Unlocked: it is private, and its registry has accepted one of [Question.Logins] for it. Earlier versions do not say.
+	// Unlocked: it is private, and its registry has accepted one of [Question.Logins] for it.
 	Unlocked bool `json:"unlocked,omitempty"`
 	// Index is the digest of the index that it was pulled from, if this peer knows it. Loaded: it was not pulled.
 	Index  string `json:"index,omitempty"`

@@ -6,7 +6,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
-// The statuses by which [Client.Pull] learns what a registry has answered. Earlier versions tell fewer of them.
+// The statuses by which [Client.Pull] learns what a registry has answered.
 const (
 	StatusUnreachable = http.StatusFailedDependency
 	StatusRateLimited = http.StatusPaymentRequired // 429 is the API's own

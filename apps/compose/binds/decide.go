@@ -47,8 +47,6 @@ type Decision struct {
 	Disk                 Disk
 	// Lendable are the claims of other projects' folders that this one's pods could use, by NAMESPACE/NAME.
 	Lendable map[string]bool
-	// Outdated are the peers whose version keeps claims from being lent anew.
-	Outdated []string
 	// IsOriginal tells the claims of bind mounts.
 	IsOriginal func(*v1.PersistentVolumeClaim) bool
 	// Agreed: all absolute paths may be taken over. Otherwise Agrees, unless it is nil, asks that of one.
@@ -315,8 +313,6 @@ func (d Decision) neighbour(is Facts) string {
 		case e.State != folder.Attached || !folder.Overlap(e.Path, is.Path) || e.File && is.File:
 		case e.Namespace == d.Namespace:
 			return e.Path + " is a volume of its own: `down` and `up` make one of both"
-		case folder.Contains(e.Path, is.Path) && len(d.Outdated) > 0:
-			return fmt.Sprintf("to share it with project %s, upgrade %s", e.Namespace, strings.Join(d.Outdated, ", "))
 		default:
 			if others = append(others, e.Namespace); !folder.Contains(e.Path, is.Path) {
 				links = ", and hard links into their parts fail"

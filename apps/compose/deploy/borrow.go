@@ -42,8 +42,7 @@ func (u *upgrade) lendable(ctx context.Context) (map[string]bool, error) {
 	for _, claim := range all {
 		lasts := claim.DeletionTimestamp == nil || len(claimref.Borrowers(&claim)) > 0
 		lendable[claim.Namespace+"/"+claim.Name] = lasts && u.mayMountPaths() &&
-			volume.BuiltInKind(&claim) == volume.KindReplicated &&
-			(u.borrows(&claim) || len(u.survey.WithoutBorrowing()) == 0)
+			volume.BuiltInKind(&claim) == volume.KindReplicated
 	}
 	return lendable, err
 }

@@ -22,7 +22,7 @@ import (
 const closeTime = 5 * time.Second
 
 // arm has the project's replicated volumes snapshotted at one moment, before the first new container starts. It fails
-// if they cannot be, except in a cluster or for a user without Checkpoints, or if no changed workload has data.
+// if they cannot be, except for a user who may not make Checkpoints, or if no changed workload has data.
 func (u *upgrade) arm(ctx context.Context) error {
 	starts := func(c *change) bool { return c.planned != nil && (c.newPods || c.action == create) }
 	if u.client.DryRun || len(u.before.workloads) == 0 || len(u.before.objects.of(kindClaim)) == 0 ||
@@ -45,7 +45,7 @@ func (u *upgrade) arm(ctx context.Context) error {
 	required := slices.ContainsFunc(starting, (*change).hasData)
 	written := filter(u.changes, func(c *change) bool { return c.planned != nil && c.action != keep })
 	var err error
-	u.armed, err = client.ArmAs(ctx, func(cp *checkpoint.Checkpoint) {
+	u.armed, err = client.Arm(ctx, func(cp *checkpoint.Checkpoint) {
 		if cp.Spec.Required = required; len(written) == 1 {
 			metav1.SetMetaDataAnnotation(&cp.ObjectMeta, checkpoint.SingleAnnotation, "true")
 		}
@@ -56,7 +56,7 @@ func (u *upgrade) arm(ctx context.Context) error {
 		}
 	}
 	switch {
-	case err == nil, apierrors.IsNotFound(err): // the cluster runs a version without Checkpoints
+	case err == nil:
 	case !required, apierrors.IsForbidden(err), errors.Is(err, checkpoint.ErrUnanswered):
 		u.warn("volumes", "are updated without a common checkpoint: %v", err)
 	default:

@@ -37,7 +37,6 @@ import (
 	"github.com/rundigitalplatform/rookery/control/controller"
 	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/raftstore"
-	"github.com/rundigitalplatform/rookery/volume"
 )
 
 const patience = time.Minute
@@ -86,8 +85,7 @@ func startCluster(ctx context.Context) error {
 	_, err = admin.CoreV1().Nodes().Create(ctx, &v1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: "a"},
 		Status: v1.NodeStatus{
-			Conditions:       []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}},
-			DeclaredFeatures: []string{podoptions.GuestsFeature, podoptions.OrdersFeature, volume.SynchronousFeature},
+			Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}},
 		},
 	}, metav1.CreateOptions{})
 	go func() {
@@ -209,13 +207,13 @@ func play(pod *v1.Pod) {
 
 // user runs verbs on one project, and notes what they say and write.
 type user struct {
-	t      *testing.T
-	name   string
-	dir    string
-	client Client
-	next   http.RoundTripper
-	island bool // its peer has no quorum
-	old    bool // its peer takes no orders
+	t        *testing.T
+	name     string
+	dir      string
+	client   Client
+	next     http.RoundTripper
+	island   bool // its peer has no quorum
+	noOrders bool // its role does not allow them
 
 	mu     sync.Mutex
 	said   []string
@@ -241,8 +239,8 @@ func (u *user) RoundTrip(r *http.Request) (*http.Response, error) {
 	if strings.HasPrefix(r.URL.Path, "/rookery/") {
 		return &http.Response{StatusCode: http.StatusForbidden, Body: io.NopCloser(strings.NewReader(""))}, nil
 	}
-	if u.old && strings.HasSuffix(r.URL.Path, "/start") {
-		return &http.Response{StatusCode: http.StatusNotImplemented, Body: io.NopCloser(strings.NewReader(""))}, nil
+	if u.noOrders && strings.HasSuffix(r.URL.Path, "/start") {
+		return &http.Response{StatusCode: http.StatusForbidden, Body: io.NopCloser(strings.NewReader(""))}, nil
 	}
 	if r.Method != http.MethodGet && !r.URL.Query().Has("dryRun") {
 		u.mu.Lock()

@@ -91,7 +91,7 @@ func (p *Project) CopyIn(ctx context.Context, service string, o CopyOptions) err
 const byRun = "rookery compose run --rm -T --no-deps --entrypoint tar %s "
 
 // errNoTools is about an image without tar or test, where [carried.FileTools] does not run.
-var errNoTools = errors.New("its peer cannot supply one: the peer runs an earlier version, or a security policy forbids it")
+var errNoTools = errors.New("its peer cannot supply one: a security policy forbids it")
 
 // copyError adds the command that works where `cp` cannot: a pipeline with `run`, or these arguments of `podman cp`.
 func copyError(err error, c Container, pipeline, podman string) error {

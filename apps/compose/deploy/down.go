@@ -3,7 +3,6 @@ package deploy
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -143,7 +142,7 @@ func (p *Project) stopAndRemove(ctx context.Context, all []*workload, grace *int
 		return nil, nil
 	}
 	hooks, err := p.stop(ctx, unitsOf(filter(all, (*workload).isActive)), podoptions.VerbStop, grace)
-	if err == nil || errors.Is(err, errTooOld) || apierrors.IsForbidden(err) { // the deletion stops them too
+	if err == nil || apierrors.IsForbidden(err) { // the deletion stops them too
 		err = p.discard(ctx, all)
 	}
 	if err == nil {

@@ -41,19 +41,14 @@ func (u *upgrade) decideFolders(ctx context.Context) error {
 			}
 		}
 	}
-	mode, outdated := cmp.Or(asked, site.Folders.Mode), strings.Join(u.survey.WithoutFolders(), ", ")
+	mode := cmp.Or(asked, site.Folders.Mode)
 	if mode == "" && here && u.isNew() && u.mayMountPaths() {
-		if mode = u.client.Folders; mode == compose.LiveFolders && outdated != "" {
-			mode = ""
-			u.warn("volumes", "the project gets no live folders: upgrade %s, and then run `up --folders=live`", outdated)
-		}
+		mode = u.client.Folders
 	}
 	elsewhere := len(site.Folders.Sources) > 0 && (!here || site.Folders.Peer != site.Local)
 	switch {
 	case asked == compose.LiveFolders && !here:
 		return fmt.Errorf("--folders=%s needs root on the peer that has the project's directory", u.options.Folders)
-	case asked == compose.LiveFolders && outdated != "":
-		return fmt.Errorf("--folders=live needs this version on all peers: upgrade %s", outdated)
 	case asked == compose.CopiedFolders && len(site.Folders.Sources) > 0:
 		return errors.New("--folders=copy is for a new project, and this one has live folders. " +
 			"To leave one on its machine, give its mount `x-rookery: {local: true}`, and run `down` and `up`")
@@ -140,7 +135,7 @@ func (u *upgrade) chooseFolders(ctx context.Context, sources []binds.Source) (ma
 	}
 	return binds.Decision{
 		Namespace: u.Namespace, Directory: u.model.WorkingDir, Site: site, Entries: entries, Pods: pods.Items,
-		Lendable: lendable, Outdated: u.survey.WithoutBorrowing(),
+		Lendable:   lendable,
 		IsOriginal: translate.IsOfPath, Agreed: u.options.Folders == compose.LiveFolders, Agrees: u.options.Agrees,
 		Restarts: u.options.Restarts, Warn: func(message string) { u.warn("volumes", "%s", message) },
 		Splits: func(links binds.HardLinks) bool { return u.options.Splits != nil && u.options.Splits(links.String()) },

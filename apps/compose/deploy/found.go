@@ -61,7 +61,7 @@ func (u *upgrade) recoverData(ctx context.Context) error {
 	if mode == "" && u.isNew() && u.mayMountPaths() {
 		mode = u.client.Folders
 	}
-	r := recovery{u: u, live: mode == compose.LiveFolders && len(u.survey.WithoutFolders()) == 0}
+	r := recovery{u: u, live: mode == compose.LiveFolders}
 	offer, err := r.offer(ctx)
 	if err != nil {
 		return fmt.Errorf("look for earlier data on this machine's disks: %w", err)

@@ -2,11 +2,9 @@ package deploy
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/health"
@@ -17,9 +15,6 @@ import (
 // replaces it anyway.
 func (u *upgrade) guests() map[string]bool {
 	all := map[string]bool{}
-	if !allDeclare(u.survey.Site.Nodes, podoptions.GuestsFeature) {
-		return all
-	}
 	for name := range u.model.Services {
 		w := u.before.running(name)
 		all[name] = w == nil || len(w.Services) == 1 || name == u.options.oneOff || !u.options.NoRecreate && w.isEdited(u.model)
@@ -34,12 +29,6 @@ func (s *snapshot) mounted() map[string][]string {
 		all[w.Name] = health.Claims(&w.template.Spec)
 	}
 	return all
-}
-
-func allDeclare(nodes map[string]*v1.Node, feature string) bool {
-	return !slices.ContainsFunc(slices.Collect(maps.Values(nodes)), func(n *v1.Node) bool {
-		return !slices.Contains(n.Status.DeclaredFeatures, feature)
-	})
 }
 
 func (w *workload) isEdited(model *types.Project) bool {

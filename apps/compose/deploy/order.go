@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -19,18 +18,22 @@ import (
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
-// errTooOld is about a peer that cannot act on a single container.
-var errTooOld = errors.New("a peer is too old to act on a single container: upgrade all peers (`rookery peers` lists them)")
-
 // order has the peer of a container carry out a verb, and does not wait. It returns the order's ID, which is empty if
 // there is nothing to wait for.
 func (p *Project) order(ctx context.Context, c Container, verb podoptions.Verb, request dockerwire.OrderRequest) (string, error) {
 	request.Container, request.UID = c.Container, c.pod.UID
 	answer, err := p.post(ctx, dockerwire.OrderPath(p.Namespace, c.Pod, verb), request)
-	if err != nil && !apierrors.IsNotFound(err) { // the successor of a pod that is gone is ordered when it is seen
+	if err != nil && !isDeleted(err) { // the successor of a pod that is gone is ordered when it is seen
 		return "", fmt.Errorf("%s container %s: %w", verb, c.Name, err)
 	}
 	return answer.Order, nil
+}
+
+// isDeleted reports whether the API has no such object. An agent that does not know a pod yet answers 404 too, but names
+// no kind.
+func isDeleted(err error) bool {
+	status, is := errors.AsType[*apierrors.StatusError](err)
+	return is && apierrors.IsNotFound(err) && status.ErrStatus.Details != nil && status.ErrStatus.Details.Kind != ""
 }
 
 // orderAnew has the cluster start the containers of a workload in new pods, and does not wait.
@@ -43,7 +46,7 @@ func (p *Project) orderAnew(ctx context.Context, w *workload, verb podoptions.Ve
 	return nil
 }
 
-// post sends an order. Its error is NotFound only if the object is gone.
+// post sends an order.
 func (p *Project) post(ctx context.Context, path string, request dockerwire.OrderRequest) (answer dockerwire.OrderAnswer, _ error) {
 	post := p.api.CoreV1().RESTClient().Post().AbsPath(path).
 		SetHeader("Content-Type", "application/json").SetHeader("Accept", "application/json").Body([]byte(jsonOf(request)))
@@ -55,12 +58,6 @@ func (p *Project) post(ctx context.Context, path string, request dockerwire.Orde
 	err := result.Error()
 	if err == nil {
 		err = json.Unmarshal(body, &answer)
-	}
-	if status, refused := errors.AsType[*apierrors.StatusError](err); refused {
-		unknown := apierrors.IsNotFound(err) && (status.ErrStatus.Details == nil || status.ErrStatus.Details.Kind == "")
-		if unknown || status.ErrStatus.Code == http.StatusNotImplemented {
-			err = errTooOld
-		}
 	}
 	return answer, err
 }

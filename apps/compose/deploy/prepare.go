@@ -246,7 +246,7 @@ func (u *upgrade) observe() error {
 		return err
 	}
 	u.survey.Observe(u.before.homes())
-	u.survey.Site.Several = u.before.shapes(u.model, u.survey.Site.Nodes)
+	u.survey.Site.Several = u.before.shapes(u.model)
 	u.survey.Site.Guests, u.survey.Site.Mounted = u.guests(), u.before.mounted()
 	u.survey.Site.EmptyDirs = u.before.emptyDirs(u.model)
 	u.survey.Site.WithoutTimeZone = u.before.withoutTimeZone()

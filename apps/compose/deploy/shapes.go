@@ -8,14 +8,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
-	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
 )
 
 // shapes is [compose.Site.Several]: scaling leaves the containers alone that a service has.
-func (s *snapshot) shapes(model *types.Project, nodes map[string]*v1.Node) map[string]bool {
-	// A leader of an earlier version would give each replica the volumes of the first.
-	numbered := allDeclare(nodes, podoptions.OrdersFeature)
+func (s *snapshot) shapes(model *types.Project) map[string]bool {
 	several := map[string]bool{}
 	for _, w := range filter(s.workloads, func(w *workload) bool { return w.kind == kindDeployment }) {
 		switch {
@@ -25,7 +22,7 @@ func (s *snapshot) shapes(model *types.Project, nodes map[string]*v1.Node) map[s
 			if !w.isEdited(model) { // else they are recreated anyway
 				several[w.Name] = true
 			}
-		case numbered && w.Replicas == 1:
+		case w.Replicas == 1:
 			several[w.Name] = false
 		}
 	}

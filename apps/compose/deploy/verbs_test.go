@@ -170,10 +170,10 @@ func TestAJobKeepsItsAnonymousVolumesAsTheyAre(t *testing.T) {
 	}
 }
 
-func TestUpStartsWorkloadsOnAPeerThatTakesNoOrders(t *testing.T) {
+func TestUpStartsWorkloadsForAUserWhoMayGiveNoOrders(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, "no-orders")
-	u.old = true
+	u.noOrders = true
 	for _, o := range []UpOptions{{NoStart: true}, {}, {}} { // the last runs the migration again
 		u.must(u.up(shop, o))
 	}

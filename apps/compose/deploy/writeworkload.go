@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"errors"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -43,11 +42,10 @@ func (u *upgrade) writeWorkload(ctx context.Context, c *change) error {
 	return nil
 }
 
-// withoutOrders starts a workload as earlier versions did, if its order has failed on one, or for a role that was
-// written for one. A Job then loses the files of its last run.
+// withoutOrders starts a workload for a user whose role does not allow orders. A Job then loses the files of its last run.
 func (u *upgrade) withoutOrders(ctx context.Context, c *change, failure error) error {
 	switch {
-	case !errors.Is(failure, errTooOld) && !apierrors.IsForbidden(failure):
+	case !apierrors.IsForbidden(failure):
 		return failure
 	case c.running.kind == kindJob:
 		if err := u.discard(ctx, []*workload{c.running}); err != nil {

@@ -26,6 +26,7 @@ type Peers interface {
 	Survey(ctx context.Context, peer string, q facts.Question) ([]facts.Peer, error)
 	Pull(ctx context.Context, peer string, p facts.Pull) (facts.Image, error)
 	Load(ctx context.Context, peer string, archive io.Reader) error
+	Remove(ctx context.Context, peer string, r facts.Removal) (facts.Removed, error)
 }
 
 // Catalog has the images of one project. Its methods must not be called concurrently.

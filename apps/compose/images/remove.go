@@ -12,11 +12,6 @@ import (
 	"github.com/rundigitalplatform/rookery/api/compose/facts"
 )
 
-// Remover is a [Peers] that can also remove images. [facts.Client] is one.
-type Remover interface {
-	Remove(ctx context.Context, peer string, r facts.Removal) (facts.Removed, error)
-}
-
 // RemoveOptions say which images `down --rmi` removes.
 type RemoveOptions struct {
 	// All takes also the images that the key image names. Otherwise only those of builds without that key go.
@@ -62,10 +57,6 @@ func (w wanted) userAmong(users map[string]string, found []candidate) string {
 }
 
 func (c *Catalog) remove(ctx context.Context, g group, found []candidate, keep func(image, why string)) error {
-	peers, can := c.Peers.(Remover)
-	if !can {
-		return facts.ErrOutdated
-	}
 	removal := facts.Removal{Names: slices.Clone(g.names)}
 	if g.source != nil {
 		tags, _ := recipe{name: g.names[0], service: *g.source}.names() // no build has had names that are not valid
@@ -82,7 +73,7 @@ func (c *Catalog) remove(ctx context.Context, g group, found []candidate, keep f
 		case !peer.Answered():
 			answers[i].Kept = "the peer does not answer"
 		default: // also one without the name may have a copy
-			all.Go(func() { answers[i], failures[i] = peers.Remove(ctx, peer.Name, removal) })
+			all.Go(func() { answers[i], failures[i] = c.Peers.Remove(ctx, peer.Name, removal) })
 		}
 	}
 	all.Wait()

@@ -24,13 +24,10 @@ const maxCollected = 64 << 10
 
 const dotEnv = ".env"
 
-// Collect returns what a project is made from, to be stored with it: its Compose files with those that they include
-// and extend, the variables that these use, and the env files and small text files of its directory that its services
-// get. No other variable of the process or of .env is among them. It fails if a Compose file cannot be had, as one from
-// standard input.
-func Collect(model *types.Project) (compose.Files, error) { return Options{}.Collect(model) }
-
-// Collect is [Collect] for a project that was read with these options.
+// Collect returns what a project that was read with these options is made from, to be stored with it: its Compose files
+// with those that they include and extend, the variables that these use, and the env files and small text files of its
+// directory that its services get. No other variable of the process or of .env is among them. It fails if a Compose
+// file cannot be had, as one from standard input.
 func (o Options) Collect(model *types.Project) (compose.Files, error) {
 	dirs, err := binds.Exposed(model, o.DataDir)
 	if err != nil {

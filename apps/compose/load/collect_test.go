@@ -34,7 +34,7 @@ func projectOf(t *testing.T, files map[string]string, environment ...string) *ty
 
 func collected(t *testing.T, model *types.Project) map[string]string {
 	t.Helper()
-	files, err := Collect(model)
+	files, err := Options{}.Collect(model)
 	if err != nil {
 		t.Fatal(err)
 	}

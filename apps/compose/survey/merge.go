@@ -15,8 +15,6 @@ import (
 // cluster is the path of findings that are about no key.
 const cluster = "cluster"
 
-const upgrade = "which would start containers without the project's settings: upgrade every peer first (`rookery upgrade`)"
-
 // merge fills the site, and updates the record. What a peer has not told is taken from the record, so that its absence
 // changes no pin.
 func (s *Survey) merge(answers []facts.Peer) {
@@ -132,24 +130,15 @@ func (s *Survey) recall() {
 	}
 }
 
-// tellGaps reports the peers that are too old, and what others have not told. It needs the record as it was.
+// tellGaps reports what peers could not check. It needs the record as it was.
 func (s *Survey) tellGaps(answers []facts.Peer) {
-	var version string
-	if i := slices.IndexFunc(answers, func(p facts.Peer) bool { return p.Self }); i >= 0 {
-		version = answers[i].Version
-	}
 	for _, p := range answers {
-		m, recorded := s.record.Machines[p.Name]
+		m := s.record.Machines[p.Name]
 		switch {
-		case p.Outdated:
-			s.find(compose.Refusal, cluster, "the peer %s runs Rookery %s, %s", p.Name, p.Version, upgrade)
 		case p.Answered():
 			for _, key := range slices.Sorted(maps.Keys(p.Unknown)) {
 				s.find(compose.Warning, cluster, "the peer %s could not check %s: %s", p.Name, key, p.Unknown[key])
 			}
-		case !recorded && p.Version != version:
-			s.find(compose.Warning, cluster, "the peer %s was not checked (%s), and it last ran Rookery %s, which may not know "+
-				"the project's settings: upgrade it as soon as it is back, or remove it", p.Name, p.Away, p.Version)
 		case !m.knows(s.options.Needs):
 			s.find(compose.Warning, cluster, "the peer %s was not checked (%s), and counts as one without the project's paths "+
 				"and devices: run `up` again when it is back", p.Name, p.Away)
@@ -159,8 +148,8 @@ func (s *Survey) tellGaps(answers []facts.Peer) {
 
 // tellUnasked says what was not checked because the peers were not asked.
 func (s *Survey) tellUnasked() {
-	if errors.Is(s.unasked, facts.ErrOutdated) {
-		s.find(compose.Refusal, cluster, "the server is not Rookery, or an older version, %s", upgrade)
+	if errors.Is(s.unasked, facts.ErrNotRookery) {
+		s.find(compose.Refusal, cluster, "the server is not Rookery, and would start containers without the project's settings")
 		return
 	}
 	if s.options.Unasked && len(s.catalog.Choices) == 0 { // [Survey.Declare] sees to its images
@@ -178,6 +167,6 @@ func (s *Survey) tellUnasked() {
 	if s.options.Unasked {
 		why = "the Source has no rights in the whole site"
 	}
-	s.find(compose.Warning, cluster, "the peers were not asked, because %v. Not checked: their versions, paths, "+
+	s.find(compose.Warning, cluster, "the peers were not asked, because %v. Not checked: their paths, "+
 		"devices, ports and images (%s)", why, images)
 }

@@ -21,7 +21,7 @@ import (
 
 const recordKey = projectdir.SiteKey
 
-// record is the content of [RecordName].
+// record is the content of [projectdir.SiteName].
 type record struct {
 	// Machines are by the name of each peer that has answered at some time.
 	Machines map[string]machine       `json:"machines,omitempty"`

@@ -157,7 +157,7 @@ func (s *Survey) ask(ctx context.Context) (err error) {
 		Paths: needs.Paths, Devices: needs.Devices, Ports: needs.Ports, Addresses: needs.Addresses,
 		Images: images.Names(s.catalog.Project),
 	})
-	if errors.Is(err, facts.ErrForbidden) || errors.Is(err, facts.ErrOutdated) {
+	if errors.Is(err, facts.ErrForbidden) || errors.Is(err, facts.ErrNotRookery) {
 		s.unasked = err
 	} else if err != nil {
 		return fmt.Errorf("ask the peers about their machines: %w", err)
@@ -169,26 +169,6 @@ func (s *Survey) ask(ctx context.Context) (err error) {
 func (s *Survey) Answering() (names []string) {
 	for _, peer := range s.catalog.Answers {
 		if peer.Answered() {
-			names = append(names, peer.Name)
-		}
-	}
-	return names
-}
-
-// WithoutFolders names those of them whose version has no live folders.
-func (s *Survey) WithoutFolders() (names []string) {
-	for _, peer := range s.catalog.Answers {
-		if peer.Answered() && !peer.Folders {
-			names = append(names, peer.Name)
-		}
-	}
-	return names
-}
-
-// WithoutBorrowing names those of them whose version cannot give one project the volume of another.
-func (s *Survey) WithoutBorrowing() (names []string) {
-	for _, peer := range s.catalog.Answers {
-		if peer.Answered() && !peer.Borrows {
 			names = append(names, peer.Name)
 		}
 	}

@@ -75,6 +75,10 @@ func (s *site) Pull(_ context.Context, peer string, p facts.Pull) (facts.Image, 
 	return s.registry, nil
 }
 
+func (s *site) Remove(context.Context, string, facts.Removal) (facts.Removed, error) {
+	return facts.Removed{}, errors.ErrUnsupported
+}
+
 func (s *site) Load(context.Context, string, io.Reader) error { return errors.ErrUnsupported }
 
 func (s *site) take() *Survey {
@@ -174,9 +178,7 @@ func TestGapsAreTold(t *testing.T) {
 		severity compose.Severity
 		text     string
 	}{
-		{func(s *site) { s.peers[1].Outdated, s.peers[1].Version = true, "1" }, compose.Refusal, "h2 runs Rookery 1"},
-		{func(s *site) { s.refusal = facts.ErrOutdated }, compose.Refusal, "rookery upgrade"},
-		{func(s *site) { s.peers[1].Away, s.peers[1].Version = "it is dead", "1" }, compose.Warning, "last ran Rookery 1"},
+		{func(s *site) { s.refusal = facts.ErrNotRookery }, compose.Refusal, "is not Rookery"},
 		{func(s *site) { s.peers[1].Away = "it is dead" }, compose.Warning, "without the project's paths"},
 		{func(s *site) { s.peers[1].Unknown = map[string]string{gpu: "bad YAML"} }, compose.Warning, "bad YAML"},
 		{func(s *site) { s.refusal = facts.ErrForbidden }, compose.Warning, "paths, devices"},

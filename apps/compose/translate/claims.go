@@ -74,8 +74,6 @@ func (m *mounting) addClaim(key, name, kind, source string, wishes claimExtensio
 				claim.Annotations[kept] = value
 			}
 		}
-	} else if wishes.Class == volume.SynchronousClass {
-		m.refuseOldPeers(key + ".class")
 	}
 	m.add(claim)
 	return claim

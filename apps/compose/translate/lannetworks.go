@@ -159,7 +159,7 @@ func (t *translation) poolOf(path string, entry *types.IPAMPool) (p pool, valid 
 // an address cannot be had, the network is an ordinary one.
 func (t *translation) externalLAN(s types.ServiceConfig, key string) (n lanNetwork, found bool) {
 	settings := s.Networks[key]
-	if settings == nil || !bool(t.project.Networks[key].External) || t.confined() || t.tooOldForLANs() != "" {
+	if settings == nil || !bool(t.project.Networks[key].External) || t.confined() {
 		return n, false
 	}
 	addr, _ := netip.ParseAddr(settings.Ipv4Address) // none is in no subnet
@@ -193,16 +193,6 @@ func poolAt(subnet netip.Prefix, gateways []netip.Addr) pool {
 		p.gateway = gateways[i]
 	}
 	return p
-}
-
-// tooOldForLANs names a peer that gives no addresses on a LAN; "": none is known.
-func (t *translation) tooOldForLANs() string {
-	for _, peer := range slices.Sorted(maps.Keys(t.site.Nodes)) {
-		if _, known := podoptions.LANDevicesOf(t.site.Nodes[peer]); !known {
-			return peer
-		}
-	}
-	return ""
 }
 
 // maxCandidates of a pool are probed for a service without a fixed address. A router tends to have the first few.

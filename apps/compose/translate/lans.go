@@ -49,9 +49,6 @@ func (t *translation) checkMayUseLAN(s *service) {
 			"%q: use an ordinary network, or ask an administrator to change the label %s", t.plan.Namespace, t.site.PodSecurity,
 			podoptions.EnforceLabel)
 	}
-	if peer := t.tooOldForLANs(); peer != "" {
-		t.refuse(path, "%s runs a version of Rookery that gives no addresses on the LAN: upgrade it", peer)
-	}
 	if s.pod.kind == kindDaemonSet || s.pod.replicas > 1 {
 		t.refuse(cmp.Or(s.scaleKey(), s.key("deploy.mode")), "an address on the LAN belongs to one container: "+
 			"write a service for each, or publish ports instead")
@@ -195,7 +192,7 @@ func (t *translation) placeOnLAN(s *service, key string, lan podoptions.LAN, par
 		lan.Parent = parent
 	}
 	switch peers := t.peersWith(lan); {
-	case len(t.site.Nodes) == 0 || t.tooOldForLANs() != "":
+	case len(t.site.Nodes) == 0:
 	case len(peers) == 0:
 		t.refuse("networks."+key, "no peer has an address in %s, or a connected device %s: correct the subnet or the parent",
 			lan.Subnet(), parent)

@@ -114,14 +114,12 @@ func TestFindingsOfLANs(t *testing.T) {
 }
 
 func TestWhereALANCannotBeHad(t *testing.T) {
-	confined, old := siteOnLAN(), siteOnLAN()
-	confined.PodSecurity, old.Nodes["c"].Annotations = "baseline", nil
-	for text, site := range map[string]compose.Site{"takes an administrator": confined, "c runs a version": old} {
-		translatedAt(t, site, withLAN(atHome, homeLAN)).wantFinding(compose.Refusal, "services.a.networks", text)
-		external := translatedAt(t, site, withLAN(atHome, "{external: true}"))
-		if external.wantFinding(compose.Warning, "networks.n.external", "will not reach"); len(external.options("a").LANs) > 0 {
-			t.Errorf("%s, and it is on the LAN", text)
-		}
+	site := siteOnLAN()
+	site.PodSecurity = "baseline"
+	translatedAt(t, site, withLAN(atHome, homeLAN)).wantFinding(compose.Refusal, "services.a.networks", "takes an administrator")
+	external := translatedAt(t, site, withLAN(atHome, "{external: true}"))
+	if external.wantFinding(compose.Warning, "networks.n.external", "will not reach"); len(external.options("a").LANs) > 0 {
+		t.Error("a confined service is on the LAN")
 	}
 }
 

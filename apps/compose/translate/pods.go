@@ -88,12 +88,6 @@ func (t *translation) dependenciesOf(name string) []string {
 	})
 }
 
-// PodOwner returns the service in whose pod a service runs without [compose.Site.Guests]: itself, unless it joins a
-// namespace of another.
-func PodOwner(project *types.Project, service string) string {
-	return (&translation{project: project}).podOwner(service)
-}
-
 func (t *translation) podOwner(name string) string {
 	var path []string
 	for !slices.Contains(path, name) {

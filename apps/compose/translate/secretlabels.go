@@ -10,7 +10,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/compose"
 )
 
-// secretLabel returns the key of a label's value in [compose.LabelsSecret], or "" if the value has no secret. Rookery's
+// secretLabel returns the key of a label's value in [carried.LabelsSecret], or "" if the value has no secret. Rookery's
 // own annotations are never hidden, because its controllers read them.
 func (t *translation) secretLabel(service, section, name, value string) string {
 	section, _, _ = strings.Cut(section, ".") // secrets are known by the service's top-level keys
@@ -30,7 +30,7 @@ func (t *translation) shownLabel(s *service, section, name, value string) string
 	return compose.LabelReference(key, hashOf(t.plan.Namespace, key, value))
 }
 
-// addLabelsSecret adds [compose.LabelsSecret] if a label needs it. It covers the services of inactive profiles too, since
+// addLabelsSecret adds [carried.LabelsSecret] if a label needs it. It covers the services of inactive profiles too, since
 // they may be running.
 func (t *translation) addLabelsSecret() {
 	data := map[string][]byte{}

@@ -65,22 +65,11 @@ func (s synchronies) grant(u user, key, value string) {
 
 // check refuses a claim that cannot be synchronous. `up` looks up the classes that are not built in.
 func (s synchronies) check(key string, claim *v1.PersistentVolumeClaim, wanted lifecycle.Synchrony) {
-	old := s.site.Claims[claim.Name]
-	isNew := old == nil || old.Annotations[volume.SynchronousAnnotation] != string(wanted)
 	switch {
 	case volume.BuiltInKind(claim) == volume.KindLocal:
 		s.refuse(key, "only a replicated volume can be synchronous, and %s has the class local", alias.InProject(claim))
 	case wanted == lifecycle.Strict && len(s.site.Peers) == 1:
 		s.refuse(key, "strict acknowledges no write without a copy, and there is no second peer: add one, or write true")
-	case isNew:
-		s.refuseOldPeers(key)
-	}
-}
-
-// refuseOldPeers is for a volume that becomes synchronous. One that is so already must not keep its project from updates.
-func (t *translation) refuseOldPeers(key string) {
-	if err := volume.CheckSynchronous(t.site.Nodes); err != nil {
-		t.refuse(key, "%v", err)
 	}
 }
 

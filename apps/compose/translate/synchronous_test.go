@@ -24,14 +24,6 @@ func TestSynchronous(t *testing.T) {
 	const named = "type: volume, source: db"
 	on := synchronous("true")
 	alone := func(s *compose.Site) { s.Peers = []string{"a"} }
-	oldPeer := func(s *compose.Site) { s.Nodes = map[string]*v1.Node{"c": {}} }
-	with := func(value string) func(*compose.Site) {
-		return func(s *compose.Site) {
-			oldPeer(s)
-			db := objectOf[*v1.PersistentVolumeClaim](translated(t, mountOf(named, synchronous(value))), "db")
-			s.Claims = map[string]*v1.PersistentVolumeClaim{"db": db}
-		}
-	}
 	folder := func(f compose.Folder) func(*compose.Site) {
 		return func(s *compose.Site) {
 			s.Folders = compose.Folders{Mode: compose.LiveFolders, Peer: "a", Here: true, Sources: map[string]compose.Folder{"/srv": f}}
@@ -48,7 +40,7 @@ func TestSynchronous(t *testing.T) {
 		"its mount":                {file: mountOf(named+", "+synchronous("strict"), ""), claims: "[strict]"},
 		"both alike":               {file: mountOf(named+", "+on, synchronous(`"true"`)), claims: "[true]"},
 		"both unlike":              {file: mountOf(named+", "+synchronous("false"), on), refusal: "db is false here and true elsewhere"},
-		"off":                      {file: mountOf(named, synchronous("false")), site: oldPeer, claims: "[false]"},
+		"off":                      {file: mountOf(named, synchronous("false")), claims: "[false]"},
 		"a wrong value":            {file: mountOf(named, synchronous("always")), refusal: "write true, strict or false"},
 		"a wrong key":              {file: mountOf(named, "x-rookery: {synchronus: true}"), refusal: `did you mean "synchronous"?`},
 		"an anonymous volume":      {file: mountOf("type: volume, "+on, ""), claims: "[true]"},
@@ -67,9 +59,6 @@ func TestSynchronous(t *testing.T) {
 		"a local volume":           {file: mountOf(named, "x-rookery: {synchronous: true, local: true}"), refusal: "db has the class local"},
 		"one peer":                 {file: mountOf(named, on), site: alone, claims: "[true]"},
 		"one peer, strict":         {file: mountOf(named, synchronous("strict")), site: alone, refusal: "no second peer"},
-		"an old peer":              {file: mountOf(named, on), site: with("false"), refusal: "the version of c has no synchronous"},
-		"an old peer, the class":   {file: mountOf(named, "x-rookery: {class: synchronous}"), site: oldPeer, refusal: "the version of c"},
-		"an old peer came later":   {file: mountOf(named, on), site: with("true"), claims: "[true]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			site := threePeers()

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -116,9 +117,25 @@ func agent(ctx context.Context) {
 			case pod.Status.Phase == corev1.PodPending:
 				play(&pod)
 				_, _ = pods.UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
+			case reportOrder(&pod):
+				_, _ = pods.UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
 			}
 		}
 	}
+}
+
+// reportOrder marks a pod's order as carried out, and reports whether there was a new one.
+func reportOrder(pod *corev1.Pod) bool {
+	name := pod.Spec.Containers[0].Name
+	id, kind := podoptions.OrderOf(pod, name).ID, podoptions.ReportCondition(name)
+	if id == podoptions.ReportOf(pod, name).Order {
+		return false
+	}
+	others := slices.DeleteFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == kind })
+	pod.Status.Conditions = append(others, corev1.PodCondition{
+		Type: kind, Status: corev1.ConditionTrue, Message: podoptions.Report{Order: id}.String(),
+	})
+	return true
 }
 
 // play gives a pod the status that the name of its image asks for: crash, done, or anything else to run.

@@ -40,12 +40,8 @@ func (c *Client) AddVariables(ctx context.Context, source *delivery.Source, vari
 
 // Add creates a Source, and reads it back. If it names no ServiceAccount it gets one, with all rights in
 // delivery.SiteNamespace, and elsewhere with the role admin of its namespace. That namespace is created if need be.
-func (c *Client) Add(ctx context.Context, source *delivery.Source) error {
-	return c.AddWithSecret(ctx, source, nil)
-}
-
-// AddWithSecret is Add for a Source that gets a Secret with this data, if there is any.
-func (c *Client) AddWithSecret(ctx context.Context, source *delivery.Source, secret map[string][]byte) error {
+// If secret has data, the Source gets a Secret with it.
+func (c *Client) Add(ctx context.Context, source *delivery.Source, secret map[string][]byte) error {
 	ownAccount := source.Spec.ServiceAccountName == ""
 	if ownAccount {
 		source.Spec.ServiceAccountName = ownName(source)
@@ -79,9 +75,7 @@ func (c *Client) AddWithSecret(ctx context.Context, source *delivery.Source, sec
 		return err
 	}
 	created, err := decode(c.sources.Namespace(source.Namespace).Create(ctx, obj, metav1.CreateOptions{}))
-	if apierrors.IsNotFound(err) {
-		return errors.New("the cluster does not know the kind Source: upgrade all of its peers")
-	} else if err == nil {
+	if err == nil {
 		*source = *created
 	}
 	return err

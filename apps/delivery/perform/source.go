@@ -50,7 +50,7 @@ func addSource(ctx context.Context, config *rest.Config, namespace string, reque
 	if err := sources.AddVariables(ctx, source, dataOf(request.SecretVariables)); err != nil {
 		return outcome, err
 	}
-	return outcome, sources.AddWithSecret(ctx, source, secret)
+	return outcome, sources.Add(ctx, source, secret)
 }
 
 func dataOf(values map[string]string) map[string][]byte {

@@ -48,7 +48,7 @@ func (r *run) restore(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		plan.RestoredInPart(r.status, outcomes, kept, time.Now())
+		plan.Restored(r.status, outcomes, kept, time.Now())
 	case unchanged && plan.Refuse(r.status, err):
 		r.memo.Of, r.memo.Attempts = "", 0
 		return nil

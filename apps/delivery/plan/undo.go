@@ -176,14 +176,9 @@ func goBack(status *delivery.Status, restore []delivery.Checkpoint, now time.Tim
 	}
 }
 
-// Restored is [RestoredInPart] where all groups have gone back.
-func Restored(status *delivery.Status, kept []string, now time.Time) {
-	RestoredInPart(status, nil, kept, now)
-}
-
-// RestoredInPart records that data is back. The outcomes are those of Update.Restore afterwards, and kept the IDs of what
+// Restored records that data is back. The outcomes are those of Update.Restore afterwards, and kept the IDs of what
 // it has replaced.
-func RestoredInPart(status *delivery.Status, outcomes []Outcome, kept []string, now time.Time) {
+func Restored(status *delivery.Status, outcomes []Outcome, kept []string, now time.Time) {
 	note := fmt.Sprintf("is back as it was at %s, before the update", stamp(status.Update.DataTime()))
 	if len(kept) > 0 {
 		note += ". What was written to it since is in `rookery volumes kept`: " + strings.Join(kept, ", ")

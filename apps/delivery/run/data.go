@@ -38,7 +38,7 @@ func (d data) Arm(ctx context.Context, name string, items []delivery.Item) (arme
 			workloads = append(workloads, checkpoint.Workload{Namespace: item.Namespace, Kind: item.Kind, Name: item.Name})
 		}
 	}
-	all, err := d.client.Arm(ctx, name, checkpoint.BySource+plan.Ref(d.source), workloads, claims...)
+	all, err := d.client.Arm(ctx, func(*checkpoint.Checkpoint) {}, name, checkpoint.BySource+plan.Ref(d.source), workloads, claims...)
 	undo := d.source.Spec.Undo
 	required := d.source.Status.Current != nil && undo != delivery.UndoVersion && undo != delivery.UndoNever
 	for _, ref := range all {
@@ -96,7 +96,7 @@ func (d data) Restore(ctx context.Context, checkpoints []delivery.Checkpoint) ([
 	} else if d.source.Spec.Undo == delivery.UndoData {
 		policy = checkpoint.IfFailed
 	}
-	kept, err := d.client.RestoreUnattended(ctx, refs(checkpoints), policy)
+	kept, err := d.client.Restore(ctx, refs(checkpoints), policy)
 	if later := errors.Is(err, checkpoint.ErrRefused); later || errors.Is(err, checkpoint.ErrGone) {
 		return nil, &pipeline.NotRestoredError{Later: later, Err: err}
 	}

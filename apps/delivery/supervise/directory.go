@@ -125,7 +125,7 @@ func (s *Supervisor) openThere(ctx context.Context, source *delivery.Source, kno
 	case status == http.StatusNotModified:
 		return known, nil, nil
 	case status == http.StatusNotFound:
-		return "", nil, errors.New("that peer's version is too old, or it is a witness; see `rookery peers`")
+		return "", nil, errors.New("that peer is a witness; see `rookery peers`")
 	case status != 0:
 		return "", nil, peerhttp.Plain(err)
 	case err != nil:

@@ -18,7 +18,6 @@ import (
 // Records are the peers of the cluster. [cluster.Registry] has them.
 type Records interface {
 	Peers() ([]cluster.Peer, error)
-	RequireForms(ctx context.Context, form int) error
 }
 
 // Gossip says who lives. [cluster.Members] is one.
@@ -66,7 +65,6 @@ func (e *Exchange) Lead(ctx context.Context) error {
 	return raftstore.OnChange(ctx, e.cfg.Store, prefixes, func(ctx context.Context, changed <-chan struct{}) error {
 		l := keyring.Leader{
 			Ring: e.cfg.Ring, Peers: e.holders, Changed: changed, Give: e.swap, Log: e.cfg.Log.With("component", "keyring"),
-			Require: func(ctx context.Context) error { return e.cfg.Records.RequireForms(ctx, cluster.EncryptedSecrets) },
 		}
 		return l.Run(ctx)
 	})
@@ -98,7 +96,7 @@ func (e *Exchange) holders() (all []keyring.Peer, err error) {
 			continue
 		}
 		m, _ := e.cfg.Gossip.Member(r.Name) // zero: gossip has not met it
-		all = append(all, keyring.Peer{Name: r.Name, Knows: r.Forms >= cluster.EncryptedSecrets, Alive: m.State.Up()})
+		all = append(all, keyring.Peer{Name: r.Name, Alive: m.State.Up()})
 	}
 	return all, err
 }

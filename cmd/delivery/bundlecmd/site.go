@@ -54,7 +54,7 @@ func atSite(ctx context.Context, r bundlerequest.Request, dir string, out io.Wri
 		return err
 	case bundlerequest.Offer:
 		if !exists {
-			err = c.Add(ctx, source)
+			err = c.Add(ctx, source, nil)
 		} else if r.Secret != "" {
 			spec := source.Spec
 			err = c.Patch(ctx, source, map[string]any{"spec": map[string]any{"secretName": r.Secret}})

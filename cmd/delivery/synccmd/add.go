@@ -85,7 +85,7 @@ For an SSH URL without --ssh-key, a deploy key is made and printed. The command 
 		if err := s.AllowPorts(c.Context(), source.Namespace, strings.Join(*ports, ",")); err != nil {
 			return err
 		}
-		if err := s.AddWithSecret(c.Context(), source, secret); err != nil {
+		if err := s.Add(c.Context(), source, secret); err != nil {
 			return err
 		}
 		say(c, "The source %s follows %s, %s.", plan.Ref(source), origin(source.Spec), rights(source, spec))

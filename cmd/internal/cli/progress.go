@@ -71,9 +71,6 @@ func (p *Progress) Write(b []byte) (int, error) {
 // Reader returns r, counting what is read from it.
 func (p *Progress) Reader(r io.Reader) io.Reader { return io.TeeReader(r, p) }
 
-// Writer returns w, counting what is written to it.
-func (p *Progress) Writer(w io.Writer) io.Writer { return io.MultiWriter(w, p) }
-
 // Done ends the meter, with a line of bytes, time and mean rate if it has shown any. Further calls do nothing.
 func (p *Progress) Done() {
 	if p != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -48,9 +47,6 @@ func (s *session) engine(ctx context.Context, services []string) (engine, error)
 // open sends a request to Docker's API. The caller closes the body of the answer.
 func (e engine) open(ctx context.Context, method, path string, query url.Values) (*http.Response, error) {
 	answer, err := e.peer.Open(ctx, method, dockerwire.Prefix+path+"?"+query.Encode(), nil)
-	if refusal, is := errors.AsType[*peerhttp.Refusal](err); is && refusal.Reason == "" && refusal.Code == http.StatusNotFound {
-		return nil, errors.New("the peer is too old for this verb: run `rookery upgrade`")
-	}
 	return answer, peerhttp.Plain(err)
 }
 

@@ -1,5 +1,5 @@
 // Package annotations knows every annotation and label under rookery.io, and where each has an effect. Admission asks
-// it about what users write. The values are read by the rooms that act on them, which keep their own constants: a test
+// it about what users write. The values are read by the packages that act on them, which keep their own constants: a test
 // compares those, this table and docs/reference/annotations.md.
 package annotations
 

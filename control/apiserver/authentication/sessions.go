@@ -37,8 +37,7 @@ const (
 // sessionIssuer is never asked for anything: only this cluster reads these tokens.
 const sessionIssuer = "https://rookery.io/session"
 
-// passwordIssuer is that of sessions that began with a password. Older versions refuse them by it, as they must: they
-// would not notice a changed password, and would forget a sign-out before the token expires.
+// passwordIssuer is that of sessions that began with a password.
 const passwordIssuer = sessionIssuer + "/password"
 
 // Sessions gives users who have shown who they are tokens that say so, for browsers, which cannot choose a client
@@ -52,7 +51,7 @@ type sessionClaims struct {
 	Groups []string `json:"groups,omitempty"`
 	Use    string   `json:"use"`
 	Latest string   `json:"latest,omitempty"`
-	ID     string   `json:"sid,omitempty"` // older versions neither write nor read it
+	ID     string   `json:"sid,omitempty"`
 }
 
 // Shown is what a token of [Sessions] says of itself.
@@ -122,10 +121,11 @@ func (s Sessions) AuthenticateToken(_ context.Context, token string) (*authentic
 	if err := who.ValidateWithLeeway(jwt.Expected{Time: time.Now()}, 0); err != nil {
 		return nil, false, fmt.Errorf("session: %w", err)
 	}
+	if what.ID == "" {
+		return nil, false, errors.New("session: the token has no ID")
+	}
 	expires := who.Expiry.Time().UTC().Format(time.RFC3339)
-	// A token of an older version has no ID. It is named by its claims, not by its text: a signature has several forms.
-	id := cmp.Or(what.ID, what.Use+"-"+expires)
-	extra := map[string][]string{SessionExtra: {what.Use}, idExtra: {id}, expiresExtra: {expires}}
+	extra := map[string][]string{SessionExtra: {what.Use}, idExtra: {what.ID}, expiresExtra: {expires}}
 	if what.Latest != "" {
 		extra[LatestExtra] = []string{what.Latest}
 	}

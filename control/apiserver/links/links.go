@@ -120,7 +120,7 @@ func (l *Links) Token(code string) (string, bool) {
 }
 
 // Use succeeds once for a link's ID, and is [ErrUsed] from then on. For a link of [Links.Make] it needs quorum.
-// It always succeeds for the link of an older version, which has no code.
+// It always succeeds for an ID that is not a link's, as after a sign-in with an issuer.
 func (l *Links) Use(ctx context.Context, id string) error {
 	l.mu.Lock()
 	_, here := l.here[id]

@@ -16,7 +16,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/rand"
@@ -31,7 +30,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/pointers"
 )
 
-// Server answers the requests of package orderwire.
+// Server answers the requests of [dockerwire.OrderRequest].
 type Server struct {
 	// Client has the server's own rights.
 	Client kubernetes.Interface
@@ -124,26 +123,7 @@ func (s Server) find(ctx context.Context, pod *v1.Pod, asked dockerwire.OrderReq
 	case !slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool { return c.Name == container }):
 		return "", apierrors.NewBadRequest(fmt.Sprintf("pod %s has no container %q: name one of its containers", pod.Name, container))
 	}
-	return container, s.checkPeers(ctx, pod)
-}
-
-// checkPeers refuses an order that the pod's peer would never carry out. A pod that is not bound may get any peer, also
-// before its client has seen the order stored.
-func (s Server) checkPeers(ctx context.Context, pod *v1.Pod) error {
-	options := metav1.ListOptions{ResourceVersion: "0"}
-	if pod.Spec.NodeName != "" {
-		options.FieldSelector = fields.OneTermEqualSelector(metav1.ObjectNameField, pod.Spec.NodeName).String()
-	}
-	nodes, err := s.Client.CoreV1().Nodes().List(ctx, options)
-	if err != nil {
-		return err
-	}
-	for _, node := range nodes.Items {
-		if !slices.Contains(node.Status.DeclaredFeatures, podoptions.OrdersFeature) {
-			return refusal(http.StatusNotImplemented, "", "peer "+node.Name+" is too old to act on a single container: upgrade it")
-		}
-	}
-	return nil
+	return container, nil
 }
 
 // store writes an order into the pod, and into the workload what holds for the pod's successors. A failure in between

@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -35,9 +34,7 @@ func (s *set) arm(ctx context.Context) error {
 		if obstacle == nil && !cp.Spec.Take {
 			obstacle = s.foresee(ctx, cp, c)
 		}
-		if excused(cp, obstacle) {
-			obstacle = nil
-		} else if obstacle != nil {
+		if obstacle != nil {
 			s.within(5 * time.Second)
 		}
 		err := s.write(ctx, cp, func(status *checkpoint.Status) {
@@ -52,12 +49,6 @@ func (s *set) arm(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// excused tells whether an update goes on without its Checkpoint, because a peer of an earlier version cannot take it.
-// A Source goes by its undo policy.
-func excused(cp *checkpoint.Checkpoint, failure error) bool {
-	return cp.LeaderUndoes() && errors.Is(failure, errors.ErrUnsupported)
 }
 
 // foresee tells why a Checkpoint could not be taken now. A dry run finds a quota or a policy that refuses snapshots.

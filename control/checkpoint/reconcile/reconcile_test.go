@@ -44,17 +44,17 @@ func TestLeaderDiesAtEachWrite(t *testing.T) {
 			}
 		}
 
-		w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+		w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs(), ""))
 		w.settle()
 		w.allAre(checkpoint.Held)
-		kept, err := w.Checkpoints.Restore(w.ctx, w.refs())
+		kept, err := w.Checkpoints.Restore(w.ctx, w.refs(), "")
 		if err != nil || !slices.Equal(kept, []string{"kept-on-h1", "kept-on-h2"}) {
 			t.Fatalf("death at %d: kept is %v: %v", at, kept, err)
 		}
 		w.must(nil, w.Checkpoints.Release(w.ctx, w.refs()))
 		w.settle()
 		w.pod("db", "db-0", "apps/v1")
-		w.must(w.Checkpoints.Restore(w.ctx, w.refs()))
+		w.must(w.Checkpoints.Restore(w.ctx, w.refs(), ""))
 		w.settle()
 		w.allAre(checkpoint.Released)
 		for _, name := range []string{"db-data", "db-log", "shop-data", "shop-log"} {
@@ -116,7 +116,7 @@ func TestRefusals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, "db", "shop")
 			w.take()
-			w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+			w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs(), ""))
 			w.must(nil, c.do(w))
 			w.settle()
 			w.alive = []string{"h1", "h2", "h3"}
@@ -136,10 +136,10 @@ func TestRefusedRestoreIsAskedForAgain(t *testing.T) {
 	w := newWorld(t, "db", "shop")
 	w.take()
 	w.alive = []string{"h1"}
-	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs(), ""))
 	w.settle()
 	w.alive = []string{"h1", "h2", "h3"}
-	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs(), ""))
 	w.settle()
 	w.allAre(checkpoint.Held)
 }
@@ -153,7 +153,7 @@ func TestRestoreNeedsTheWordOfEachNamespace(t *testing.T) {
 	w.settle()
 	w.allAre(checkpoint.Taken)
 
-	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()[:1]))
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()[:1], ""))
 	w.settle()
 	if w.get("db").Status.Phase != checkpoint.Held || w.restored["shop-data"] > 0 || w.pods("shop") != 1 {
 		t.Errorf("db is %s, and %v went back", w.get("db").Status.Phase, w.restored)
@@ -205,7 +205,7 @@ func TestDroppedClaimDoesNotPreventARestore(t *testing.T) {
 		w.must(w.API.CoreV1().Namespaces().
 			Create(w.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "db"}}, metav1.CreateOptions{}))
 		w.must(nil, all.Write(w.ctx, w.API, "db"))
-		w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+		w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs(), ""))
 		w.settle()
 		if w.allAre(checkpoint.Held); len(w.restored) != 2-len(claims) {
 			t.Errorf("without %v, %v went back", claims, w.restored)
@@ -247,7 +247,7 @@ func TestVolumeThatAwaitsItsFilesIsNamed(t *testing.T) {
 func TestPeerDiesWithTheRestoredVolume(t *testing.T) {
 	w := newWorld(t, "db")
 	w.take()
-	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs(), ""))
 	w.settle(func() {
 		if len(w.restored) > 0 {
 			return
@@ -264,7 +264,7 @@ func TestPeerDiesWithTheRestoredVolume(t *testing.T) {
 func TestHoldStopsPodsThatSlipThrough(t *testing.T) {
 	w := newWorld(t, "db")
 	w.take()
-	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs(), ""))
 	w.settle()
 	w.pod("db", "db-0", "apps/v1")
 	if w.settle(); w.pods("db") > 0 {
@@ -294,7 +294,7 @@ func TestRestoreWaitsForAPodOnADeadPeerOnlyIfThatHasAVolume(t *testing.T) {
 func TestHoldLeavesAnOperatorsPodAlone(t *testing.T) {
 	w := newWorld(t, "db")
 	w.take()
-	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs(), ""))
 	w.settle()
 	w.pod("db", "pg-1", "example.org/v1")
 	w.pod("db", "debug", "")
@@ -326,7 +326,7 @@ func TestFullDiskCostsTheCheckpoint(t *testing.T) {
 func TestDeletionWaitsForTheRestore(t *testing.T) {
 	w := newWorld(t, "db")
 	w.take()
-	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs(), ""))
 	w.lead()
 	w.lead() // the volumes have their orders
 	w.alive = nil
@@ -338,7 +338,7 @@ func TestDeletionWaitsForTheRestore(t *testing.T) {
 	}
 	w.memoryOf(w.key()).first["deletion "+string(w.get("db").UID)] = time.Now().Add(-2 * abandonAfter)
 	w.settle()
-	if _, err := w.Checkpoints.Restore(w.ctx, w.refs()); !errors.Is(err, checkpoint.ErrGone) {
+	if _, err := w.Checkpoints.Restore(w.ctx, w.refs(), ""); !errors.Is(err, checkpoint.ErrGone) {
 		t.Errorf("the Checkpoint is still there: %v", err)
 	}
 	if order := w.record("db-data").Restore; order != (lifecycle.Source{}) {
@@ -356,21 +356,8 @@ func TestUpdateGoesOnWithoutSnapshots(t *testing.T) {
 		if why := w.get("shop").Status.Message; why != "the disk is full" || w.captured != captures {
 			t.Errorf("after %d captures it says %q", w.captured, why)
 		}
-		if _, err := w.Checkpoints.Restore(w.ctx, w.refs()); !errors.Is(err, checkpoint.ErrGone) {
+		if _, err := w.Checkpoints.Restore(w.ctx, w.refs(), ""); !errors.Is(err, checkpoint.ErrGone) {
 			t.Errorf("its restore ends with %v", err)
-		}
-	})
-	t.Run("a peer is too old", func(t *testing.T) {
-		w := newWorld(t, "db")
-		w.checkErr = errors.ErrUnsupported
-		w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.By, cp.Spec.Required = "compose db", true })
-		if w.lead(); w.get("db").Status.Message != "" {
-			t.Errorf("armed, it is %+v", w.get("db").Status)
-		}
-		w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.Take = true })
-		w.lead()
-		if w.allAre(checkpoint.Skipped); w.get("db").Blocks() {
-			t.Error("it blocks the update")
 		}
 	})
 	t.Run("a quota refuses the VolumeSnapshots", func(t *testing.T) {
@@ -395,7 +382,7 @@ func TestUpdateGoesOnWithoutSnapshots(t *testing.T) {
 		w := newWorld(t, "db", "shop")
 		w.alive = []string{"h1"}
 		w.settle()
-		if _, err := w.Checkpoints.Restore(w.ctx, w.refs()); !errors.Is(err, checkpoint.ErrGone) {
+		if _, err := w.Checkpoints.Restore(w.ctx, w.refs(), ""); !errors.Is(err, checkpoint.ErrGone) {
 			t.Errorf("its restore ends with %v", err)
 		}
 		if why := w.get("shop").Status.Message; !strings.Contains(why, "peer h2") {

@@ -71,7 +71,7 @@ func (s *set) take(ctx context.Context) error {
 		s.taking.failure = err
 	}
 	switch {
-	case limited.Err() != nil || errors.Is(err, errTriedEnough) || errors.Is(err, errors.ErrUnsupported):
+	case limited.Err() != nil || errors.Is(err, errTriedEnough):
 		return s.skip(ctx, pending)
 	case errors.Is(err, errNotReady):
 		s.within(min(max(time.Since(s.taking.began)/20, 10*time.Millisecond), 50*time.Millisecond)) // most are ready soon
@@ -197,14 +197,6 @@ func (s *set) settle(ctx context.Context, pending []*checkpoint.Checkpoint) erro
 func (s *set) skip(ctx context.Context, pending []*checkpoint.Checkpoint) error {
 	why := words(s.taking.failure)
 	for _, cp := range pending {
-		if cp.Spec.Required && excused(cp, s.taking.failure) {
-			cp.Spec.Required = false
-			written, err := s.Checkpoints.Update(ctx, cp)
-			if err != nil {
-				return fmt.Errorf("let the update of Checkpoint %s go on: %w", cp.Ref(), err)
-			}
-			*cp = *written
-		}
 		volumes := slices.Clone(cp.Status.Volumes)
 		for i := range volumes {
 			volumes[i].Snapshot, volumes[i].ID = "", ""

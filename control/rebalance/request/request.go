@@ -152,8 +152,7 @@ func (r *Request) follow(ctx context.Context) error {
 		case state.Request == nil || state.Request.ID != r.id:
 			return errors.New("the request is gone: somebody has deleted or replaced it")
 		case !state.Request.Accepted:
-			err = errors.New("the leader does not take up the request: it may run an older version, " +
-				"which `rookery peers` shows")
+			err = errors.New("the leader does not take up the request: see `rookery status`")
 		default:
 			heard = time.Now()
 			if r.Tell(state); state.Requested() {

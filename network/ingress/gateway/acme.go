@@ -25,11 +25,9 @@ type Order struct {
 
 // Orders are those of a Gateway and its ListenerSets, one for each listener at which TLS ends. There is none before issuers, who
 // ask at port 80, reach it. own: it has an address of its own.
-func Orders(m Merged, own bool) []Order { return OrdersWith(m, own, nil) }
-
-// OrdersWith is [Orders] where byDNS, which may be nil, tells the hosts that are proved by dns-01. These may be
-// wildcards, and no issuer has to reach them.
-func OrdersWith(m Merged, own bool, byDNS func(host string) bool) (all []Order) {
+// byDNS, which may be nil, selects the hosts that are proved by dns-01. These may be wildcards, and no issuer has to
+// reach them.
+func Orders(m Merged, own bool, byDNS func(host string) bool) (all []Order) {
 	members, reached := m.members(), len(m.Status.Addresses) > 0
 	asked := issuersAsk(members)
 	if own {

@@ -220,7 +220,7 @@ func TestListenerSetOrders(t *testing.T) {
 	} {
 		o := world(t, tt.gateway, tt.set)
 		var got []string
-		for _, order := range Orders(Merge(o.Gateways, o.ListenerSets, o.Namespace)[0], true) {
+		for _, order := range Orders(Merge(o.Gateways, o.ListenerSets, o.Namespace)[0], true, nil) {
 			got = append(got, fmt.Sprintf("%s %s/%s %s/%s %s%s", order.Of.Kind, order.Of.Namespace, order.Of.Name, order.Secret.Namespace, order.Secret.Name, order.Host, order.Why))
 		}
 		if is := strings.Join(got, ", "); is != tt.want {

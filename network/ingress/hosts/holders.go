@@ -43,9 +43,6 @@ func (t *Taken) Error() string {
 // ErrPending says that the ledger does not have a claim yet. The leader adds it within a moment.
 var ErrPending = errors.New("the leader has not assigned the host to a namespace yet")
 
-// Decide grants each claim in turn that the holder of its host allows, or whose host has none.
-func Decide(l Ledger, shares sharing.Rule) *Holders { return Site{}.Decide(l, shares) }
-
 func (h *Holders) grant() {
 	for i, e := range h.ledger {
 		if h.place[e.Claim] = i; Exact(e.Host) && h.Reserved(e.Claim) != nil {

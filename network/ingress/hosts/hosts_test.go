@@ -16,7 +16,7 @@ func decide(t *testing.T, text, shares string) (*Holders, Ledger) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Decide(l, func(holder, other string) bool { return strings.Contains(shares, holder+">"+other) }), l
+	return Site{}.Decide(l, func(holder, other string) bool { return strings.Contains(shares, holder+">"+other) }), l
 }
 
 func TestLastClaim(t *testing.T) {
@@ -99,7 +99,7 @@ func TestWalk(t *testing.T) {
 			if ledger, err = Parse(ledger.Next(seen, false).String()); err != nil || len(ledger) != len(seen) {
 				t.Fatalf("seed %d: %v of %v: %v", seed, ledger, seen, err)
 			}
-			h, has, holder := Decide(ledger, func(a, b string) bool { return a == b }), map[Claim]bool{}, map[string]string{}
+			h, has, holder := Site{}.Decide(ledger, func(a, b string) bool { return a == b }), map[Claim]bool{}, map[string]string{}
 			for i, e := range ledger {
 				has[e.Claim] = h.Refused(e.Claim) == nil
 				if e.Claim != seen[i].Claim || had[e.Claim] && !has[e.Claim] || has[e.Claim] && holder[e.Host] != "" {

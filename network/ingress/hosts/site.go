@@ -16,7 +16,7 @@ type Site struct {
 	Delegated []string
 }
 
-// Decide is [Decide] for this site.
+// Decide grants each claim in turn that the holder of its host allows, or whose host has none.
 func (s Site) Decide(l Ledger, shares sharing.Rule) *Holders {
 	h := &Holders{
 		ledger: l, shares: shares, place: map[Claim]int{}, granted: map[string][]Entry{}, refused: map[Claim]*Taken{},

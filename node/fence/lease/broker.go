@@ -14,8 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	corelisters "k8s.io/client-go/listers/core/v1"
-
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/node/fence"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -46,11 +44,8 @@ type BrokerConfig struct {
 	Remote   Remote
 	Contacts *fence.Contacts
 	Restarts *Restarts
-	// Ready is an error until Nodes has them all.
+	// Ready is an error while the peer starts.
 	Ready func() error
-	Nodes corelisters.NodeLister
-	// IsPeer tells whether gossip knows a Node's name.
-	IsPeer func(name string) bool
 }
 
 // Broker is both ends of [Path]. Its methods may be called concurrently.
@@ -106,9 +101,7 @@ func (b *Broker) clientOf(leader string) *http.Client {
 
 func (b *Broker) ask(ctx context.Context, leader string) error {
 	resp, err := peerhttp.At("https://"+leader, b.clientOf(leader)).Open(ctx, http.MethodPost, Path, nil)
-	if peerhttp.Status(err) == http.StatusNotFound { // an earlier version, which replaces no such pods
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()

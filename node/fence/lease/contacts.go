@@ -5,12 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
-
-	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/node/fence"
@@ -32,13 +28,10 @@ func (b *Broker) Inquire(ctx context.Context, grants *fence.Grants, began raftst
 	})
 }
 
-// quiet is this peer's own answer.
+// quiet returns how long ago this peer last heard from an earlier leader.
 func (b *Broker) quiet(term uint64) (time.Duration, error) {
 	if err := b.cfg.Ready(); err != nil {
 		return 0, err
-	}
-	if b.Unfenced() {
-		return 0, nil // a leader of a version without leases lets them be renewed without a majority
 	}
 	if own := b.cfg.Raft.Status().Term; own < term {
 		return 0, fmt.Errorf("this peer is in term %d", own)
@@ -46,17 +39,11 @@ func (b *Broker) quiet(term uint64) (time.Duration, error) {
 	return b.cfg.Contacts.Quiet(term), nil
 }
 
-// Unfenced tells whether a peer still has a version without leases.
-func (b *Broker) Unfenced() bool {
-	nodes, _ := b.cfg.Nodes.List(labels.Everything()) // a cache does not fail
-	return slices.ContainsFunc(nodes, func(n *v1.Node) bool { return n.Annotations[fence.Annotation] == "" && b.cfg.IsPeer(n.Name) })
-}
-
 func (b *Broker) askQuiet(ctx context.Context, voter string, term uint64) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	peer := peerhttp.At("https://"+voter, &http.Client{Transport: b.cfg.Remote.Transport(voter)}).Limit(1 << 10)
-	var answer quietAnswer // earlier versions and witnesses give none
+	var answer quietAnswer // a witness gives none
 	err := peer.Call(ctx, http.MethodGet, fmt.Sprintf("%s?term=%d", Path, term), nil, &answer)
 	return answer.Quiet, err
 }

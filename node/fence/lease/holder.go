@@ -55,9 +55,6 @@ type HolderConfig struct {
 	EachOnce func(each func(pod *v1.Pod, s *runtime.Sandbox, ending bool)) (known bool)
 	Client   corev1client.CoreV1Interface
 	Silence  func() time.Duration // as in [fence.Config]
-	// Unfenced is [Broker.Unfenced]; nil: no peer is.
-	Unfenced func() bool
-
 	// Folders is as in [fence.Config]. It needs Client and Self.
 	Folders func() (all []fence.Folder, known bool)
 

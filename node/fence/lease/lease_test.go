@@ -55,14 +55,14 @@ func indexed(t *testing.T, objects ...any) cache.Indexer {
 }
 
 // pair is the leader h1 and the peer h2, which asks it. The leader's voters were last contacted an hour ago.
-func pair(t *testing.T, nodes ...any) (w *world, leader, peer *Broker) {
+func pair(t *testing.T) (w *world, leader, peer *Broker) {
 	w = &world{leader: "h1", term: 5}
 	now := time.Unix(0, 0)
 	contacts := fence.NewContacts(func() time.Time { return now })
 	now = now.Add(time.Hour)
 	leader = NewBroker(BrokerConfig{
-		Self: "h1", Raft: w, Remote: w, Contacts: contacts, Nodes: corelisters.NewNodeLister(indexed(t, nodes...)),
-		Ready: func() error { return nil }, IsPeer: func(name string) bool { return name != "virtual" },
+		Self: "h1", Raft: w, Remote: w, Contacts: contacts,
+		Ready: func() error { return nil },
 	})
 	w.server = httptest.NewTLSServer(leader)
 	t.Cleanup(w.server.Close)
@@ -95,22 +95,12 @@ func TestLeasesAreGrantedOnlyWithinATerm(t *testing.T) {
 }
 
 func TestWhatAVoterTellsANewLeader(t *testing.T) {
-	for name, tt := range map[string]struct {
-		node, version string
-		term          uint64
-		want          time.Duration
-		fails         bool
-	}{
-		"all peers know leases":  {"h2", "1", 5, time.Hour, false},
-		"one peer does not":      {"h2", "", 5, 0, false},
-		"a Node that is no peer": {"virtual", "", 5, time.Hour, false},
-		"the voter is behind":    {"h2", "1", 6, 0, true},
-	} {
-		meta := metav1.ObjectMeta{Name: tt.node, Annotations: map[string]string{fence.Annotation: tt.version}}
-		_, _, peer := pair(t, &v1.Node{ObjectMeta: meta})
-		if got, err := peer.askQuiet(t.Context(), "h1", tt.term); got != tt.want || (err != nil) != tt.fails {
-			t.Errorf("%s: %s, %v", name, got, err)
-		}
+	_, _, peer := pair(t)
+	if got, err := peer.askQuiet(t.Context(), "h1", 5); got != time.Hour || err != nil {
+		t.Errorf("in its term: %s, %v", got, err)
+	}
+	if got, err := peer.askQuiet(t.Context(), "h1", 6); err == nil {
+		t.Errorf("a voter that is behind says %s", got)
 	}
 }
 
@@ -165,18 +155,5 @@ func TestWithoutALease(t *testing.T) {
 	behind := errors.New("the volumes are behind")
 	if err := holder(t, running{leasable: behind}, 3).renew(t.Context()); !errors.Is(err, behind) {
 		t.Errorf("a lease was asked for against the volumes' word: %v", err)
-	}
-}
-
-func TestNoPodIsPausedWhileAPeerCouldNotResumeIt(t *testing.T) {
-	for annotation, want := range map[string]int{"true": 1, "": 0} {
-		_, broker, _ := pair(t, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h2", Annotations: map[string]string{fence.Annotation: annotation}}})
-		sandbox := &runtime.Sandbox{Running: true}
-		h := holder(t, running{known: true, sandboxes: []*runtime.Sandbox{sandbox}}, 3)
-		h.cfg.Unfenced = broker.Unfenced
-		h.cfg.EachOnce = func(each func(*v1.Pod, *runtime.Sandbox, bool)) bool { each(&v1.Pod{}, sandbox, false); return true }
-		if all, pausable, _, _ := h.running(); len(all) != 1 || len(pausable) != want {
-			t.Errorf("with the annotation %q, %d of %d pods would be paused", annotation, len(pausable), len(all))
-		}
 	}
 }

@@ -24,10 +24,9 @@ func podKey(pod *v1.Pod) string { return pod.Namespace + "/" + pod.Name + "/" + 
 func (h *Holder) PodPaused(pod *v1.Pod, since time.Time) bool { return h.Paused(podKey(pod), since) }
 
 // running is [Agent.RunningOnce], and the pods that are to be paused rather than killed. Those of a peer that yields are
-// not: they will be replaced, it may never learn of that, and their clients would hang. Nor are any while this
-// peer may go back to a version without leases, which would never resume them.
+// not: they will be replaced, it may never learn of that, and their clients would hang.
 func (h *Holder) running() (all []*runtime.Sandbox, pausable map[*runtime.Sandbox]*v1.Pod, any, known bool) {
-	if h.cfg.EachOnce == nil || h.yields() || h.cfg.Unfenced != nil && h.cfg.Unfenced() {
+	if h.cfg.EachOnce == nil || h.yields() {
 		all, any, known = h.cfg.Agent.RunningOnce()
 		return all, nil, any, known
 	}

@@ -2,9 +2,7 @@ package lease
 
 import (
 	"context"
-	"slices"
 
-	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/node/fence"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -64,11 +62,11 @@ func (r ownRestart) Begin(ctx context.Context, long bool) (granted bool, err err
 		return false, err
 	}
 	op := raftstore.Op{Key: restartsPrefix + r.Self, Kind: raftstore.Put, Value: []byte(ordinaryLease)} // unless there is one
-	if granted = long && !slices.ContainsFunc(peers, cluster.Peer.PredatesRestarts); granted {
+	if long {
 		op.If, op.Value = raftstore.Any, []byte(longLease)
 	}
 	_, err = r.Restarts.Store.Txn(ctx, raftstore.Txn{op})
-	return granted, err
+	return long, err
 }
 
 func (r ownRestart) End(ctx context.Context) error {

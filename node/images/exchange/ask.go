@@ -97,9 +97,6 @@ func (x *Exchange) askOne(ctx context.Context, peer string, w images.Wanted) (a 
 	if err != nil {
 		return a, err
 	}
-	if !isWanted(a.Offer, w) {
-		return a, fmt.Errorf("%s has another image of that name", peer)
-	}
 	a.peer = peer
 	a.foreign, err = foreignOf(a.Config)
 	return a, err

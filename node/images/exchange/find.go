@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 
 	"golang.org/x/time/rate"
 
@@ -12,9 +11,7 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-var _ images.Finder = (*Exchange)(nil)
-
-// Find implements [images.Finder].
+// Find implements [images.Sources].
 func (x *Exchange) Find(ctx context.Context, w images.Wanted) (images.Found, error) {
 	offers, foreign, failed := x.askAll(ctx, w)
 	if len(offers) == 0 {
@@ -36,16 +33,7 @@ func (x *Exchange) Find(ctx context.Context, w images.Wanted) (images.Found, err
 	return out, nil
 }
 
-// isWanted says whether an offer is what was asked for. A peer of an earlier version does not know [images.Wanted.Ran]
-// or Kept, and offers whatever has the name.
-func isWanted(o images.Offer, w images.Wanted) bool {
-	if w.Kept {
-		return o.Kept
-	}
-	return w.Ran == "" || o.Ran == w.Ran || o.ID == w.Ran || slices.Contains(o.Digests, w.Ran)
-}
-
-// HasPlatform implements [images.Finder], if the engine has a method of that name.
+// HasPlatform implements [images.Sources], if the engine has a method of that name.
 func (x *Exchange) HasPlatform(ctx context.Context, name string, auth *runtime.RegistryAuth) (bool, error) {
 	engine, ok := x.cfg.Engine.(interface {
 		HasPlatform(context.Context, string, *runtime.RegistryAuth) (bool, error)

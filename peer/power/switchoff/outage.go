@@ -14,7 +14,6 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/reply"
-	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/control/drain"
 	"github.com/rundigitalplatform/rookery/node/placement/inventory"
 )
@@ -49,10 +48,7 @@ func (s Site) outage(ctx context.Context, names, stopping []string, cordoned boo
 		o.Quorum = fmt.Sprintf("Also stopping, or not answering: %s. %s", few(stopping), o.Quorum)
 	}
 	quorum := hasQuorum(peers, stopping)
-	fenced := running(state, func(pod *corev1.Pod) bool { return own(pod) && s.NeedsLease(pod) })
-	if o.Fenced, err = s.fenced(fenced, names, quorum); err != nil {
-		return o, err
-	}
+	o.Fenced = fenced(running(state, func(pod *corev1.Pod) bool { return own(pod) && s.NeedsLease(pod) }), names, quorum)
 	if all := running(state, own); !quorum && len(all) > 0 {
 		o.Stranded = "Without a quorum no other peer can take these pods, so they stay down: " + few(all) + "."
 		return o, nil
@@ -72,21 +68,15 @@ func running(state drain.State, match func(*corev1.Pod) bool) (names []string) {
 }
 
 // fenced is [adminwire.Outage.Fenced]. The longer lease of a restart takes a quorum.
-func (s Site) fenced(pods, peers []string, quorum bool) (string, error) {
+func fenced(pods, peers []string, quorum bool) string {
 	if len(pods) == 0 {
-		return "", nil
+		return ""
 	}
 	if !quorum {
-		return "These pods are paused until the daemon is back and has a quorum: " + few(pods) + ".", nil
+		return "These pods are paused until the daemon is back and has a quorum: " + few(pods) + "."
 	}
-	within := "90 s"
-	if records, err := s.Registry.Peers(); err != nil {
-		return "", err
-	} else if slices.ContainsFunc(records, cluster.Peer.PredatesRestarts) {
-		within = "10 s (90 s once all peers are upgraded)"
-	}
-	return fmt.Sprintf("These pods are paused unless the daemon is back within %s: %s. To move them first: "+
-		"`rookery drain %s --ignore-daemonsets`.", within, few(pods), strings.Join(peers, " ")), nil
+	return fmt.Sprintf("These pods are paused unless the daemon is back within 90 s: %s. To move them first: "+
+		"`rookery drain %s --ignore-daemonsets`.", few(pods), strings.Join(peers, " "))
 }
 
 // hasQuorum tells whether most voters answer, not counting those that are going.

@@ -48,7 +48,7 @@ func (s Site) othersStopping(ctx context.Context) []string {
 		calls.Go(func() {
 			var stopping bool
 			err := peerhttp.Named(p.Name, s.Do).Call(ctx, http.MethodGet, adminwire.Prefix+"stopping", nil, &stopping)
-			if stopping || err != nil && peerhttp.Status(err) == 0 { // an earlier version refuses
+			if stopping || err != nil {
 				names[i] = p.Name
 			}
 		})

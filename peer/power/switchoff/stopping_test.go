@@ -19,7 +19,7 @@ import (
 
 func TestDownCountsPeersThatStopToo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		daemons := map[string]*http.ServeMux{"a": http.NewServeMux()} // a is of an earlier version
+		daemons := map[string]*http.ServeMux{}
 		do := func(peer string, r *http.Request) (*http.Response, error) {
 			if daemons[peer] == nil {
 				return nil, errors.New("connection refused")
@@ -29,7 +29,7 @@ func TestDownCountsPeersThatStopToo(t *testing.T) {
 			return w.Result(), nil
 		}
 		signalled := ""
-		for name, peers := range map[string]string{"b": "a b:self c", "c": "a b c:self"} {
+		for name, peers := range map[string]string{"a": "a:self b c", "b": "a b:self c", "c": "a b c:self"} {
 			s := newSite(t, func() string { return peers })
 			s.Do, s.Stopping = do, func() bool { return signalled == name }
 			s.NeedsLease = func(*corev1.Pod) bool { return true }

@@ -53,16 +53,7 @@ func (s Site) Register(mux *http.ServeMux) {
 }
 
 // switchOff returns when the peers have no vote.
-func (s Site) switchOff(ctx context.Context, request adminwire.SwitchOff) (done adminwire.SwitchedOff, _ error) {
-	records, err := s.Registry.Peers()
-	if err != nil {
-		return done, err
-	}
-	for _, r := range records {
-		if r.Boot == "" && !r.Witness { // as the leader it would give the votes back
-			return done, reply.Errorf(http.StatusConflict, "%s runs an earlier version: upgrade it first", r.Name)
-		}
-	}
+func (s Site) switchOff(ctx context.Context, request adminwire.SwitchOff) (done adminwire.SwitchedOff, err error) {
 	if err := canSpare(s.Peers(), request.Peers); err != nil {
 		return done, reply.Errorf(http.StatusConflict, "%w", err)
 	}

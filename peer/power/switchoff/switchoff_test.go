@@ -96,15 +96,14 @@ func TestAnEarlierDrainCountsAgainstTheQuorum(t *testing.T) {
 }
 
 func TestSwitchOffWaitsForTheVotes(t *testing.T) {
-	for _, tc := range []struct{ peers, boot, want string }{
-		{"a b:replica,off c:replica", "first", "{[a]} <nil>"},
-		{"a b:off c", "first", "still a, b, c"},
-		{"a b:replica,off c", "first", "still a, c"},
-		{"a b c", "", "b runs an earlier version"},
+	for _, tc := range []struct{ peers, want string }{
+		{"a b:replica,off c:replica", "{[a]} <nil>"},
+		{"a b:off c", "still a, b, c"},
+		{"a b:replica,off c", "still a, c"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t, func() string { return tc.peers })
-			announce(t, s, tc.boot)
+			announce(t, s, "first")
 			got := fmt.Sprint(s.switchOff(t.Context(), adminwire.SwitchOff{Peers: []string{"b"}}))
 			if !strings.Contains(got, tc.want) {
 				t.Errorf("%+v: %s", tc, got)

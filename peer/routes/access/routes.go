@@ -155,7 +155,6 @@ func peerRoutes() []route {
 		{"POST " + v1 + "volumes/journal", peers, quiet},
 		{"POST " + v1 + "volumes/discard", peers, audited},
 		{"GET " + v1 + "volumes/{name}/snapshots", peers, quiet},
-		{"GET " + v1 + "volumes/{name}/copies", peers, quiet},
 		{"POST " + v1 + "volumes/{name}/snapshots", peers, quiet}, // replication, every few seconds
 		{"POST " + v1 + "volumes/{name}/part", peers, quiet},
 		{"POST " + v1 + "volumes/{name}/clone/{from}/{snapshot}", peers, audited},

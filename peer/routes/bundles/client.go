@@ -2,7 +2,6 @@ package bundles
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -29,7 +28,7 @@ func (c Client) Survey(ctx context.Context, peer string, q apply.Question) (stoc
 func (c Client) Layer(ctx context.Context, peer, digest string) (io.ReadCloser, error) {
 	answer, err := peerhttp.At(c.Base, c.HTTP).Open(ctx, http.MethodGet, stepPath(peer, "layers/"+digest), nil)
 	if err != nil {
-		return nil, explain(err)
+		return nil, peerhttp.Plain(err)
 	}
 	return answer.Body, nil
 }
@@ -60,16 +59,7 @@ func (c Client) post(ctx context.Context, peer, step string, line any, file io.R
 	if err != nil {
 		return err
 	}
-	return explain(peerhttp.At(c.Base, c.HTTP).Call(ctx, http.MethodPost, stepPath(peer, step), body, into))
+	return peerhttp.Plain(peerhttp.At(c.Base, c.HTTP).Call(ctx, http.MethodPost, stepPath(peer, step), body, into))
 }
 
 func stepPath(peer, step string) string { return selfupdate.Prefix + url.PathEscape(peer) + "/" + step }
-
-func explain(err error) error {
-	switch peerhttp.Status(err) {
-	case http.StatusNotFound, http.StatusServiceUnavailable: // the latter: a witness
-		return errors.New("its rookery, or that of the peer that was asked, is too old to take bundles: " +
-			"upgrade it once by `rookery upgrade` or by hand")
-	}
-	return peerhttp.Plain(err)
-}

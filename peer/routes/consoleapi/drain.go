@@ -29,13 +29,7 @@ func (m *Maintenance) report(ctx context.Context, client kubernetes.Interface, n
 	if err != nil {
 		return drain.Report{}, err
 	}
-	old := m.oldLeader()
-	if request != nil && old != "" {
-		request.Accepted = false // whatever an earlier leader has done
-	}
-	r, err := drain.ReadWith(ctx, client, node, request, inventory.Read)
-	r.OldLeader = old
-	return r, err
+	return drain.Read(ctx, client, node, request, inventory.Read)
 }
 
 // beginDrain cordons the node and leaves the request in one write, so that no fault leaves one without the other.
@@ -51,10 +45,6 @@ func (m *Maintenance) beginDrain(r *http.Request, client kubernetes.Interface) (
 	plan, err := m.report(ctx, client, name, true)
 	if err != nil {
 		return nil, err
-	}
-	if plan.OldLeader != "" { // the request would lie in wait, and evict when nobody expects it any more
-		return nil, reply.Errorf(http.StatusConflict, "%[1]s is not drained, because the leader %[2]s is too old for drains "+
-			"from the console: upgrade %[2]s, or run `rookery drain %[1]s --ignore-daemonsets`", name, plan.OldLeader)
 	}
 	request, allowed := drain.Request{Since: metav1.Now(), Pods: []types.UID{}}, map[string]bool{}
 	for _, pod := range plan.Pods {

@@ -13,17 +13,16 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
-// Maintenance answers with the rights of the user who asks.
+// Maintenance has the routes for machines: drain, rebalance, and what the removal of a peer would do. Drains and moves
+// are handed to the leader in objects, so they outlast the request and this peer.
 type Maintenance struct {
-	as        *caller.Caller
-	volumes   func(context.Context) ([]inventory.Volume, error)
-	oldLeader func() string
+	as      *caller.Caller
+	volumes func(context.Context) ([]inventory.Volume, error)
 }
 
 // NewMaintenance returns the routes. volumes lists all volumes with their copies; only administrators get to see them.
-// oldLeader names the leader if it is too old to carry out drains, and else returns "".
-func NewMaintenance(as *caller.Caller, volumes func(context.Context) ([]inventory.Volume, error), oldLeader func() string) *Maintenance {
-	return &Maintenance{as, volumes, oldLeader}
+func NewMaintenance(as *caller.Caller, volumes func(context.Context) ([]inventory.Volume, error)) *Maintenance {
+	return &Maintenance{as, volumes}
 }
 
 // Register adds the routes to mux.

@@ -9,7 +9,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
@@ -32,7 +31,7 @@ func routesFor(t *testing.T, allowed bool) *Maintenance {
 		fmt.Fprintf(w, `{"status": {"allowed": %t}}`, allowed)
 	}))
 	t.Cleanup(api.Close)
-	return NewMaintenance(caller.New(reviews{api.URL}), nil, func() string { return "" })
+	return NewMaintenance(caller.New(reviews{api.URL}), nil)
 }
 
 // ask returns the status and the body that a route answers.
@@ -68,26 +67,6 @@ func TestADrainNeedsConsentAndTheRightToEvict(t *testing.T) {
 		if begun := tt.want == "200"; err != nil || node.Spec.Unschedulable != begun || begun && len(request.Pods) != 1 {
 			t.Errorf("%+v: cordoned %t, with %v (%v)", tt, node.Spec.Unschedulable, request, err)
 		}
-	}
-}
-
-func TestADrainUnderAnOlderLeader(t *testing.T) {
-	begun := drain.Request{Pods: []types.UID{"1"}, Accepted: true}
-	client := fake.NewSimpleClientset(
-		&v1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: "h1", Annotations: map[string]string{drain.Annotation: begun.String()}},
-			Spec:       v1.NodeSpec{Unschedulable: true},
-		},
-		&v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", UID: "1"}, Spec: v1.PodSpec{NodeName: "h1"}})
-	routes := routesFor(t, true)
-	routes.oldLeader = func() string { return "h2" }
-	if got := ask(routes.showDrain, client, "h1", ""); !strings.Contains(got, `"phase":"asked"`) ||
-		!strings.Contains(got, `"oldLeader":"h2"`) {
-		t.Errorf("a drain that an earlier leader has begun: %s", got)
-	}
-	const refusal = `409 {"error":"h1 is not drained, because the leader h2 is too old`
-	if got := ask(routes.beginDrain, client, "h1", `{"lose": ["1"]}`); !strings.HasPrefix(got, refusal) {
-		t.Errorf("a new drain: %s", got)
 	}
 }
 

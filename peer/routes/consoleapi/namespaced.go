@@ -32,7 +32,8 @@ type Rights interface {
 	Allowed(*http.Request, authorizationv1.ResourceAttributes) error
 }
 
-// Namespaced are those of this package.
+// Namespaced shows the users of a namespace their problems, usage, crashes and volumes. These are no Kubernetes objects,
+// so each route asks for the right to read objects that reveal as much.
 type Namespaced struct {
 	rights  Rights
 	cluster Cluster

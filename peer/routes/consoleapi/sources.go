@@ -20,7 +20,7 @@ import (
 // removeTimeout bounds the four deletions of a removal, which go on when the request has ended.
 const removeTimeout = time.Minute
 
-// RegisterSources adds the routes to mux.
+// RegisterSources adds the routes for `rookery sync undo` and `rookery sync remove` to mux.
 func RegisterSources(mux *http.ServeMux, as *caller.Caller) {
 	mux.Handle("POST /rookery/v1/namespaces/{namespace}/sources/{name}/undo", onSource(as, undoSource))
 	mux.Handle("DELETE /rookery/v1/namespaces/{namespace}/sources/{name}", onSource(as, removeSource))

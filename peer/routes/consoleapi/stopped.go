@@ -14,7 +14,8 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
-// Stopped are those of this package.
+// Stopped serves the exit code and the log of a stopped container whose pod is gone. Only the peer that keeps its
+// writable layer has them.
 type Stopped struct {
 	// Allowed is [caller.Caller.Allowed].
 	Allowed func(*http.Request, authorizationv1.ResourceAttributes) error

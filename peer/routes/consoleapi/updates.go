@@ -1,5 +1,5 @@
-// Package consoleapi answers the console's routes for the update of a workload: its state, the verbs of `rollout`, and
-// undo. It acts with the rights of the user who asks; packages control/rollout/steer and control/checkpoint/undo do the work.
+// Package consoleapi answers the console's routes for updates, Sources, machines and stopped containers, and shows the
+// users of a namespace their part of the site's problems. Each route acts with the rights of the user who asks.
 package consoleapi
 
 import (
@@ -25,7 +25,7 @@ const (
 	workTime = 30 * time.Second
 )
 
-// Updates are those of this package.
+// Updates has the routes for the update of a workload: its state, the commands of `rollout`, and undo.
 type Updates struct{ as *caller.Caller }
 
 // NewUpdates returns routes that act as their callers.

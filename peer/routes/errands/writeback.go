@@ -136,8 +136,6 @@ func (w *writeBack) carryOut(ctx context.Context, peer peerhttp.Client) error {
 	}
 	method, path, _ := strings.Cut(directoryRoute, " ")
 	switch err := peer.Call(ctx, method, path, w.directoryEdit, nil); {
-	case peerhttp.Status(err) == http.StatusNotFound:
-		return fmt.Errorf("%s runs an earlier version", w.peer)
 	case err != nil && peerhttp.Status(err) == 0:
 		return fmt.Errorf("%s does not answer (%w)", w.peer, err)
 	case err != nil || w.DryRun:

@@ -36,7 +36,7 @@ type Prefetcher interface {
 	KeepImage(id, owner, revision string)
 }
 
-// Server is an [admin.Site]. All exported fields are required, Ahead only by pulls for updates; its methods may be called concurrently.
+// Server is an [adminapi.Site]. All exported fields are required, Ahead only by pulls for updates; its methods may be called concurrently.
 type Server struct {
 	Self   string
 	Peers  func() []adminapi.PeerInfo
@@ -103,8 +103,6 @@ func (s *Server) ask(ctx context.Context, p adminapi.PeerInfo, q facts.Question)
 		answers, err = client.Survey(ctx, p.Name, q)
 	}
 	switch {
-	case errors.Is(err, facts.ErrOutdated):
-		return facts.Peer{Outdated: true}
 	case err != nil:
 		return facts.Peer{Away: err.Error()}
 	case len(answers) != 1:

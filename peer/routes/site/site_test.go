@@ -91,12 +91,12 @@ func TestOnePeerAnswersForAll(t *testing.T) {
 	answers, err := client.Survey(t.Context(), "", facts.Question{Images: []string{"web", "broken"}, Paths: []string{"relative"}})
 	var have []string
 	for _, p := range answers {
-		have = append(have, fmt.Sprintf("%s self=%v images=%d unknown=%d outdated=%v %s",
-			p.Name, p.Self, len(p.Images), len(p.Unknown), p.Outdated, p.Away))
+		have = append(have, fmt.Sprintf("%s self=%v images=%d unknown=%d %s",
+			p.Name, p.Self, len(p.Images), len(p.Unknown), p.Away))
 	}
 	if want := []string{
-		"h1 self=true images=0 unknown=2 outdated=false ", "h2 self=false images=1 unknown=2 outdated=false ",
-		"h3 self=false images=0 unknown=0 outdated=true ", "h4 self=false images=0 unknown=0 outdated=false it is dead",
+		"h1 self=true images=0 unknown=2 ", "h2 self=false images=1 unknown=2 ",
+		"h3 self=false images=0 unknown=0 the server is not Rookery", "h4 self=false images=0 unknown=0 it is dead",
 	}; !slices.Equal(have, want) {
 		t.Errorf("%v\n%s", err, strings.Join(have, "\n"))
 	}

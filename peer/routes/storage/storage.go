@@ -48,7 +48,7 @@ type Config struct {
 	Volumes adminapi.Volumes
 	Files   Files
 	Backups schedule.Settings // may be zero
-	// Take is [admin.Server.Backup], and ClusterID is what the names of this cluster's backups have.
+	// Take is [adminapi.Server.Backup], and ClusterID is what the names of this cluster's backups have.
 	Take      func(ctx context.Context, keys bool) (*backup.Backup, error)
 	ClusterID func() (string, error)
 	// SecretsKeys are this peer's, for backups that lack them.
@@ -96,7 +96,7 @@ func New(ctx context.Context, cfg Config) *Server {
 	s.runLocal = sync.OnceFunc(func() {
 		go func() {
 			own := runner.Runner{Store: s.local, Kinds: s.Kinds(), Log: cfg.Log}
-			if err := own.Follow(ctx, func() bool { return true }); ctx.Err() == nil {
+			if err := own.Lead(ctx, func(string) bool { return false }); ctx.Err() == nil {
 				cfg.Log.Error("this peer makes no more backups on request", "err", err)
 			}
 		}()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/copies"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -26,9 +25,9 @@ func (s Survey) Pools(ctx context.Context) ([]inventory.Pool, error) {
 
 func (t *site) pools() (all []inventory.Pool) {
 	for _, peer := range slices.Sorted(maps.Keys(t.Peers)) {
-		inv, answered := t.inventories[peer]
-		if err := t.silent[peer]; err != nil || answered && len(inv.Pools) == 0 {
-			all = append(all, inventory.Pool{Peer: peer, Data: []string{}, Fault: cmp.Or(err, copies.ErrNoInventory).Error()})
+		inv := t.inventories[peer]
+		if err := t.silent[peer]; err != nil {
+			all = append(all, inventory.Pool{Peer: peer, Data: []string{}, Fault: err.Error()})
 		}
 		for _, pool := range inv.Pools {
 			pool.Peer = peer

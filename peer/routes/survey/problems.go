@@ -21,7 +21,6 @@ import (
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/copies"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 	"github.com/rundigitalplatform/rookery/volume/operation/claims"
@@ -244,7 +243,7 @@ func (t *site) unanswered() (all []adminwire.Problem) {
 		has := slices.ContainsFunc(t.Records, func(r lifecycle.Record) bool {
 			return !r.Local && (r.Primary() == peer || slices.Contains(r.Copies, peer))
 		})
-		if err := t.silent[peer]; has && !errors.Is(err, errAway) && !errors.Is(err, copies.ErrNoInventory) {
+		if err := t.silent[peer]; has && !errors.Is(err, errAway) {
 			all = append(all, adminwire.Problem{
 				ID: "volumes/" + peer + "/silent", Patience: catchUp,
 				What: fmt.Sprintf("peer %s does not report the state of its volumes: %v", peer, err),

@@ -29,7 +29,6 @@ import (
 type Copier interface {
 	Inventory(ctx context.Context, peer string, sizes bool) (copies.Inventory, error)
 	Heads(ctx context.Context, peer string, names []string) (lifecycle.Report, error)
-	States(ctx context.Context, pv *v1.PersistentVolume) ([]copies.State, map[string]error)
 	Discard(ctx context.Context, peer, id string) error
 	SnapshotRecords() []lifecycle.Record
 }
@@ -228,7 +227,7 @@ func (s Survey) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 		primary := t.inventories[r.Primary()]
 		v := inventory.Volume{
 			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim, Importing: r.Importing,
-			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r), Unfenced: r.Pinned,
+			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: t.copies(r), Unfenced: r.Pinned,
 			Restoring: r.Awaiting && !r.Importing, Unsettled: unsettled(r, checkpoints), Damaged: primary.Data[r.Name].Damaged,
 			Pool: pv.Annotations[volume.InPoolAnnotation], Alias: aliases[r.Claim],
 			Synchronous: string(r.Synchronous), SynchronousWith: t.synchronousWith(r),
@@ -284,26 +283,13 @@ func transfers(sending []copies.Sending, used int64) (all []inventory.Transfer) 
 }
 
 // copies are those of a volume: as old as its primary knows, else as their snapshots are.
-func (s Survey) copies(ctx context.Context, t *site, pv *v1.PersistentVolume, r lifecycle.Record) (all []inventory.Copy) {
-	legacy := sync.OnceValue(func() []copies.State {
-		ctx, cancel := context.WithTimeout(ctx, quick)
-		defer cancel()
-		states, _ := s.Copier.States(ctx, pv) // who is not among them is told of below
-		return states
-	})
+func (t *site) copies(r lifecycle.Record) (all []inventory.Copy) {
 	for _, peer := range r.Copies {
 		c := recordedCopy(r, peer)
 		c.Away = errors.Is(t.silent[peer], errAway)
 		c.Synchronous = c.Synchronous && (!r.Lenient() || t.silent[r.Primary()] == nil) // else it may write on alone
 		lag, known := t.inventories[r.Primary()].Lags[r.Name][peer]
-		i := -1
-		if !known && (errors.Is(t.silent[peer], copies.ErrNoInventory) || errors.Is(t.silent[r.Primary()], copies.ErrNoInventory)) {
-			i = slices.IndexFunc(legacy(), func(state copies.State) bool { return state.Peer == peer })
-		}
 		switch head := t.inventories[peer].Data[r.Name].Head; {
-		case i >= 0 && !legacy()[i].At.IsZero():
-			c.At = &legacy()[i].At
-		case i >= 0:
 		case t.failedPool(peer, r) != "":
 			c.Unknown = "its pool " + t.failedPool(peer, r) + " cannot be used"
 		case known && (t.silent[peer] != nil || head.Snapshot != ""):

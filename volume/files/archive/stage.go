@@ -29,12 +29,8 @@ var ErrUnfinished = errors.New("the archive was only partly unpacked")
 // their place. It reads r to its end, where checksums may be. It deletes only its own staging directory.
 //
 // A directory for which Settle returns [ErrUnfinished] counts as empty, and stays unfinished until a call succeeds.
-func Stage(ctx context.Context, r io.Reader, dir string) error {
-	return StageAwaited(ctx, r, dir, func() bool { return false })
-}
-
-// StageAwaited is [Stage], but a failure leaves the directory unfinished if somebody waits for the files by then.
-func StageAwaited(ctx context.Context, r io.Reader, dir string, awaited func() bool) error {
+// A failure leaves the directory unfinished if awaited reports that somebody waits for the files by then.
+func Stage(ctx context.Context, r io.Reader, dir string, awaited func() bool) error {
 	top, err := os.OpenRoot(dir)
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ func TestStagedFilesAreThoseOfTheArchive(t *testing.T) {
 	const list = `find . -printf '%p %M %U %n %T@ %l\n' | sort`
 	for _, crashed := range []bool{false, true} {
 		dir := t.TempDir()
-		must(t, Stage(t.Context(), bytes.NewReader(packed.Bytes()), dir))
+		must(t, Stage(t.Context(), bytes.NewReader(packed.Bytes()), dir, func() bool { return false }))
 		if crashed { // after the first move
 			sh(t, dir, "mv "+unpacked+"/d .; touch -d @5 "+unpacked)
 		}
@@ -54,7 +54,7 @@ func TestSettleReplacesNothingAndFollowsNoLink(t *testing.T) {
 func TestAnArchiveWithAStagingDirectoryIsRefused(t *testing.T) {
 	for _, name := range []string{unpacking, unpacked} {
 		dir := t.TempDir()
-		err := Stage(t.Context(), bytes.NewReader(sh(t, t.TempDir(), "mkdir "+name+"; tar c .")), dir)
+		err := Stage(t.Context(), bytes.NewReader(sh(t, t.TempDir(), "mkdir "+name+"; tar c .")), dir, func() bool { return false })
 		if there, _ := os.ReadDir(dir); !strings.Contains(fmt.Sprint(err), "the archive has "+name) || len(there) > 0 {
 			t.Errorf("%v, and there is %v", err, there)
 		}

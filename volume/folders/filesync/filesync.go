@@ -45,7 +45,8 @@ type Pair struct {
 }
 
 // Sync makes both sides equal. If neither has changed, it reads no content and returns base. The result replaces base
-// after an error too. After one other than [ErrBusy] the caller backs off: each try may copy the whole file.
+// after an error too. [fileops.ErrChanged] means that a side was written to during the copy: call Await and Sync
+// again. After any other error the caller backs off, because each try may copy the whole file.
 func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 	machine, err := p.sendAccess(ctx, &base)
 	if err != nil {

@@ -27,8 +27,8 @@ type Journal interface {
 	Turn() context.Context
 }
 
-// Unstored returns a journal that ends with its process and locks nothing. It is for released Go names, whose callers
-// have no store, and for data that no pod uses.
+// Unstored returns a journal that ends with its process and locks nothing. It is for data that no pod uses,
+// and for tests.
 func Unstored(out io.Writer) Journal { return &unstored{Writer: out, turn: context.Background()} }
 
 type unstored struct {

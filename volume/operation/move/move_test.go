@@ -3,6 +3,7 @@ package move
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -143,8 +144,8 @@ func TestVolumesMove(t *testing.T) {
 			defer cancel()
 			defer time.AfterFunc(time.Second, func() { tt.then(s, cancel) }).Stop()
 			var out strings.Builder
-			m := Move{API: s, Out: &out, Namespace: "shop", Claim: "a", To: tt.to}
-			if err := m.Run(ctx); err != nil {
+			m := Move{API: s, Namespace: "shop", Claim: "a", To: tt.to}
+			if err := m.Run(ctx, &out); err != nil {
 				fmt.Fprintln(&out, "error:", err)
 			}
 			keep := func(*v1.PersistentVolume) {}
@@ -162,8 +163,8 @@ func TestMoveFromPeerThatIsAway(t *testing.T) {
 	if _, err := s.CoreV1().Nodes().Update(t.Context(), away, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	m := Move{API: s, Out: &strings.Builder{}, Namespace: "shop", Claim: "a", To: "h2"}
-	if err := m.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "h1, which is unreachable") || len(s.evicted) > 0 {
+	m := Move{API: s, Namespace: "shop", Claim: "a", To: "h2"}
+	if err := m.Run(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), "h1, which is unreachable") || len(s.evicted) > 0 {
 		t.Errorf("%v; evicted %v", err, s.evicted)
 	}
 }
@@ -198,8 +199,8 @@ func TestMoveCopiesFirst(t *testing.T) {
 			})
 			defer time.AfterFunc(2*time.Minute, func() { s.handOver(nil) }).Stop()
 			var out strings.Builder
-			m := Move{API: s, Out: &out, Namespace: "shop", Claim: "a", To: "h2"}
-			fmt.Fprintln(&out, m.Run(ctx))
+			m := Move{API: s, Namespace: "shop", Claim: "a", To: "h2"}
+			fmt.Fprintln(&out, m.Run(ctx, &out))
 			targets := s.annotations(volume.TargetAnnotation, func(*v1.PersistentVolume) {})
 			if !strings.Contains(out.String(), tt.says) || strings.Join(s.evicted, " ") != tt.evicted || targets != "" {
 				t.Errorf("want %q; evicted %v, targets %s:\n%s", tt.says, s.evicted, targets, &out)

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -30,7 +29,6 @@ type Peers interface {
 type Promoter struct {
 	API   kubernetes.Interface
 	Peers Peers
-	Out   io.Writer // is told each step, for a person
 }
 
 // Plan is a promotion of a volume and of those that are used together with it.
@@ -106,12 +104,6 @@ func chooseCopies(costs inventory.Promotion, peer string) (chosen []inventory.Co
 
 // promotionTime is well above the time in which the lease of a peer ends, also after a planned restart.
 const promotionTime = 3 * time.Minute
-
-// Run asks for the promotion in the caller's process, without a lock, and waits for it. What has not happened by then is
-// taken back.
-func (p Promoter) Run(ctx context.Context, plan Plan) error {
-	return executor.Execute(ctx, executor.Unstored(p.Out), p.Steps(plan))
-}
 
 // Steps returns the plan of one run, for the daemon. It needs only API.
 func (p Promoter) Steps(plan Plan) executor.Plan {

@@ -3,6 +3,7 @@ package promote
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -58,10 +59,10 @@ func TestPromotion(t *testing.T) {
 				}
 			})
 			var out strings.Builder
-			p := Promoter{API: api, Peers: awayPeer{}, Out: &out}
+			p := Promoter{API: api, Peers: awayPeer{}}
 			plan, err := p.Plan(t.Context(), "shop", "db", "")
 			must(err)
-			fmt.Fprintln(&out, p.Run(t.Context(), plan))
+			fmt.Fprintln(&out, p.Run(t.Context(), plan, &out))
 			pods, err := api.CoreV1().Pods("shop").List(t.Context(), metav1.ListOptions{})
 			if must(err); !strings.Contains(out.String(), tt.says) || len(pods.Items) != tt.pods || asked() != "" {
 				t.Errorf("want %q; %d pods, the request is %q, after\n%s", tt.says, len(pods.Items), asked(), &out)
@@ -112,7 +113,7 @@ func TestNoPromotionDuringARestore(t *testing.T) {
 	pv.Annotations[volume.RestoreAnnotation] = "h3/kept/1/pv"
 	p.API = fake.NewSimpleClientset(claim, pv)
 	_, err = p.Plan(t.Context(), "shop", "db", "")
-	for _, err := range []error{err, p.Run(t.Context(), earlier)} {
+	for _, err := range []error{err, p.Run(t.Context(), earlier, io.Discard)} {
 		if !strings.Contains(fmt.Sprint(err), "shop/db is being restored") {
 			t.Error(err)
 		}

@@ -56,7 +56,7 @@ func TestAnInlineOperationEndsWithItsDaemon(t *testing.T) {
 			} else if fault == "cancel" && own.Cancel(t.Context(), busy.Holder.ID) != nil {
 				t.Fatal("it is not cancelled")
 			}
-			go daemon.Follow(t.Context(), func() bool { return false })
+			go daemon.Follow(t.Context())
 			go Runner{Store: NewStore(keys, "h2"), Log: log}.Lead(t.Context(), func(string) bool { return !strings.HasSuffix(fault, "death") })
 			err := <-result
 			if (err == nil) != (fault == "none") || errors.Is(err, executor.ErrInterrupted) != (fault == "cancel") ||

@@ -46,12 +46,9 @@ func (r Runner) Lead(ctx context.Context, alive func(peer string) bool) error {
 	return r.serve(ctx, true, func(op operation.Operation) bool { return !op.Pinned || !alive(op.Peer) })
 }
 
-// Follow runs, until ctx ends, the operations that this peer has accepted: the pinned ones, and all while the leader is
-// too old for them.
-func (r Runner) Follow(ctx context.Context, oldLeader func() bool) error {
-	return r.serve(ctx, false, func(op operation.Operation) bool {
-		return op.Peer == r.Store.self && (op.Pinned || oldLeader())
-	})
+// Follow runs the operations that are pinned to this peer, until ctx ends.
+func (r Runner) Follow(ctx context.Context) error {
+	return r.serve(ctx, false, func(op operation.Operation) bool { return op.Pinned && op.Peer == r.Store.self })
 }
 
 // Serve executes the operations of a kind until ctx ends. It is for the controller that has their plans.

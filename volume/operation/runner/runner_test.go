@@ -149,14 +149,13 @@ func TestLostQuorumIsNoFailure(t *testing.T) {
 
 func TestWhoRunsIt(t *testing.T) {
 	inSite(t, func(s *site) {
-		var old atomic.Bool
 		s.submit("work", true)
 		end := s.lead("h2")
 		s.saw("")
 		end()
 		end = s.lead("h2", "h1")
 		s.saw("h2 work")
-		go func() { _ = s.runner("h1").Follow(s.Context(), old.Load) }()
+		go func() { _ = s.runner("h1").Follow(s.Context()) }()
 		s.saw("") // it is back, and the leader has taken over
 		end()
 		end = s.lead("h3")
@@ -164,8 +163,6 @@ func TestWhoRunsIt(t *testing.T) {
 		s.submit("hand over", true)
 		s.saw("h1 hand over, h3 work")
 		end()
-		old.Store(true)
-		s.saw("h1 work, h1 work")
 	})
 }
 

@@ -137,9 +137,6 @@ func (s *Store) Begin(ctx context.Context, op operation.Operation) error {
 func (s *Store) Cancel(ctx context.Context, id string) error {
 	return s.change(ctx, id, func(op *operation.Operation) {
 		op.Seen, op.Cancelled = op.Ended != nil, op.Cancelled || op.Ended == nil && op.Irrevocable == ""
-		if op.Ended == nil && !op.Pinned {
-			op.Peer = s.self // under an old leader nobody else may be left to run it
-		}
 	})
 }
 

@@ -99,7 +99,7 @@ func (g group) frozen() bool { return g.has("cgroup.freeze", "1") }
 
 // runtimeOf implements peer.Controls.
 type runtimeOf struct {
-	runtime.Controls
+	runtime.Runtime
 	engine  *engine
 	process *Process
 }
@@ -107,13 +107,13 @@ type runtimeOf struct {
 func newRuntime(e *engine, p *Process) runtimeOf { return runtimeOf{e.Runtime("rookery"), e, p} }
 
 func (r runtimeOf) Info(ctx context.Context) (runtime.Info, error) {
-	info, err := r.Controls.Info(ctx)
+	info, err := r.Runtime.Info(ctx)
 	info.StoreDir = r.engine.machine.cfg.Dir
 	return info, err
 }
 
 func (r runtimeOf) RunSandbox(ctx context.Context, spec runtime.SandboxSpec) (runtime.Sandbox, error) {
-	s, err := call(r.process, func() (runtime.Sandbox, error) { return r.Controls.RunSandbox(ctx, spec) })
+	s, err := call(r.process, func() (runtime.Sandbox, error) { return r.Runtime.RunSandbox(ctx, spec) })
 	if err != nil {
 		return s, err
 	}
@@ -122,18 +122,18 @@ func (r runtimeOf) RunSandbox(ctx context.Context, spec runtime.SandboxSpec) (ru
 }
 
 func (r runtimeOf) StopSandbox(ctx context.Context, id string) error {
-	return r.process.do(func() error { return r.Controls.StopSandbox(ctx, id) })
+	return r.process.do(func() error { return r.Runtime.StopSandbox(ctx, id) })
 }
 
 func (r runtimeOf) RemoveSandbox(ctx context.Context, id string) error {
-	if err := r.process.do(func() error { return r.Controls.RemoveSandbox(ctx, id) }); err != nil {
+	if err := r.process.do(func() error { return r.Runtime.RemoveSandbox(ctx, id) }); err != nil {
 		return err
 	}
 	return os.RemoveAll(string(r.engine.group(id)))
 }
 
 func (r runtimeOf) CreateContainer(ctx context.Context, sandbox string, spec runtime.ContainerSpec) (string, error) {
-	id, err := call(r.process, func() (string, error) { return r.Controls.CreateContainer(ctx, sandbox, spec) })
+	id, err := call(r.process, func() (string, error) { return r.Runtime.CreateContainer(ctx, sandbox, spec) })
 	if err == nil {
 		network, _ := r.engine.joined.LoadOrStore(sandbox, sandbox)
 		r.engine.groups.Store(spec.Name, &member{id: id, group: r.engine.group(sandbox), Network: network.(string)})
@@ -145,16 +145,16 @@ func (r runtimeOf) StartContainer(ctx context.Context, id string) error {
 	if !backoff.Sleep(ctx, time.Duration(r.engine.slower.Load())) {
 		return ctx.Err()
 	}
-	return r.process.do(func() error { return r.Controls.StartContainer(ctx, id) })
+	return r.process.do(func() error { return r.Runtime.StartContainer(ctx, id) })
 }
 
 func (r runtimeOf) StopContainer(ctx context.Context, id string, grace time.Duration) error {
-	return r.process.do(func() error { return r.Controls.StopContainer(ctx, id, grace) })
+	return r.process.do(func() error { return r.Runtime.StopContainer(ctx, id, grace) })
 }
 
 func (r runtimeOf) PauseContainer(ctx context.Context, id string, paused bool) error {
 	return r.process.do(func() error {
-		if err := r.Controls.PauseContainer(ctx, id, paused); err != nil {
+		if err := r.Runtime.PauseContainer(ctx, id, paused); err != nil {
 			return err
 		}
 		for _, value := range r.engine.groups.Range {
@@ -167,7 +167,7 @@ func (r runtimeOf) PauseContainer(ctx context.Context, id string, paused bool) e
 }
 
 func (r runtimeOf) RemoveContainer(ctx context.Context, id string) error {
-	return r.process.do(func() error { return r.Controls.RemoveContainer(ctx, id) })
+	return r.process.do(func() error { return r.Runtime.RemoveContainer(ctx, id) })
 }
 
 func (r runtimeOf) Group(s *runtime.Sandbox) (string, error) {

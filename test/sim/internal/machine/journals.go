@@ -86,7 +86,7 @@ func (p *journalProcess) mount(v *journalgate.Volume, at string) (func() error, 
 	return func() error { p.volumes.Delete(at); return os.Remove(at) }, nil
 }
 
-// gateOf implements [mirror.Gate].
+// gateOf implements [relay.Gate].
 type gateOf struct {
 	socket *journalSocket
 	daemon *Process

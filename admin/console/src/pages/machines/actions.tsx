@@ -13,7 +13,7 @@ import { drain } from "./drain";
 import { drainAnnotation, hasDrain, isCordoned, type Machine } from "./model";
 import { RemoveDialog } from "./remove";
 
-/** A leader of an older version leaves the request of an earlier drain on the Node, which would now count again. */
+/** It removes the request of an earlier drain, which would count again if the leader has not removed it yet. */
 async function cordon(name: string) {
   await merge(kinds.pathOf(kinds.nodes, "", name), {
     metadata: { annotations: { [drainAnnotation]: null } }, spec: { unschedulable: true },

@@ -8,9 +8,8 @@ import { count } from "../../model/format";
 import type { State } from "../../model/pods";
 import { Button } from "../../ui/button";
 import { ClaimName } from "../../ui/claim-name";
-import { confirmThen, openDialog } from "../../ui/confirm";
-import { Dialog } from "../../ui/dialog";
-import { Ago, Badge, Command, Meter, now } from "../../ui/marks";
+import { confirmThen } from "../../ui/confirm";
+import { Ago, Badge, Meter, now } from "../../ui/marks";
 import { Await, Note, Prose } from "../../ui/notes";
 import { Card } from "../../ui/page";
 import { Items, type Item } from "./items";
@@ -51,24 +50,9 @@ function Remaining({ report: { phase, pods, volumes, warnings } }: { report: Dra
   );
 }
 
-function ByCommand({ name, report: { oldLeader } }: { name: string; report: Drain }) {
-  return (
-    <>
-      <Note tone="warn" title={oldLeader ? `The leader ${oldLeader} is too old to drain` : "No leader has taken up the drain"}>
-        {oldLeader ? "No pod is evicted while it leads. Upgrade it, or use the command:" : "There may be no quorum."}
-      </Note>
-      {oldLeader && <Command text={`rookery drain ${name} --ignore-daemonsets`} />}
-    </>
-  );
-}
-
 /** Shows what a drain would do, and begins it if the user agrees. */
 export async function drain(name: string): Promise<void> {
   const plan = await read<Drain>(`${drainPath(name)}?plan`);
-  if (plan.oldLeader) {
-    openDialog((close) => <Dialog title={`Drain ${name}`} onClose={close}><ByCommand name={name} report={plan} /></Dialog>);
-    return;
-  }
   const lose = plan.pods.filter((pod) => pod.loses).map((pod) => pod.uid);
   confirmThen({
     title: `Drain ${name}?`,
@@ -103,8 +87,7 @@ const phases: Record<Drain["phase"], State> = {
 /** A leader takes a request up at once, or after an election. In milliseconds. */
 const leaderPatience = 30_000;
 
-const stalls = ({ phase, since = "", oldLeader }: Drain) =>
-  phase === "asked" && (!!oldLeader || now.value - Date.parse(since) > leaderPatience);
+const stalls = ({ phase, since = "" }: Drain) => phase === "asked" && now.value - Date.parse(since) > leaderPatience;
 
 /** Says that a machine is cordoned, and how far its drain is. */
 export function CordonBadge({ machine }: { machine: Machine }) {
@@ -139,7 +122,7 @@ function Summary({ name, report }: { name: string; report: Drain }) {
   if (phase === "blocked") {
     return <Note tone="bad" title="The drain is not complete">Nothing more can leave {name} by itself.</Note>;
   }
-  if (stalls(report)) return <ByCommand name={name} report={report} />;
+  if (stalls(report)) return <Note tone="warn" title="No leader has taken up the drain">There may be no quorum.</Note>;
   const all = gone + pods.filter((pod) => pod.outlook === "leaves").length;
   const moving = volumes.filter((volume) => volume.outlook === "leaves").length;
   const text = `${gone} of ${count(all, "pod")} gone${moving > 0 ? `, ${count(moving, "volume")} to move` : ""}`;

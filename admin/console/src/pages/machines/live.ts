@@ -28,8 +28,6 @@ export interface Drain {
   pods: (Leaving & { namespace: string; name: string; uid: string; terminating?: boolean; down?: boolean; loses?: string })[];
   volumes: (Leaving & { name: string; claim?: string })[];
   warnings?: string[];
-  /** A leader whose version evicts nothing. */
-  oldLeader?: string;
 }
 
 export const drainPath = (name: string) => url`/rookery/v1/nodes/${name}/drain`;

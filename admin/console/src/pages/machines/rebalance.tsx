@@ -146,7 +146,7 @@ function Progress({ now: { running, active }, request, may }: { now: Rebalancing
           <p class="soft small">
             {cancelled ? "It is cancelled. A pod that has stopped already completes its move."
               : accepted ? "It goes on if you close this page."
-                : "It waits for the leader. If that lasts, there is no quorum, or the leader runs an older version."}
+                : "It waits for the leader. If that lasts, there is no quorum."}
           </p>
         </div>
       )}

@@ -51,7 +51,7 @@ export function notesOf({ name, state, unused = {}, blocked = "" }: Peer): strin
   switch (state) {
     case "pending": return [`${name} restarts its daemon in its turn. Applications keep running.`];
     case "away": return [`${name} is away, and applies the settings when it is back.`];
-    case "ignored": return [`${name} is starting, or has an older version, which ignores these settings.`];
+    case "ignored": return [`${name} is starting.`];
     case "blocked": return [`${name} cannot restart by itself: ${blocked}`];
     case "applied": return Object.entries(unused).map(([key, why]) => `${name} runs without ${key}: ${why}`);
   }
