@@ -1,12 +1,12 @@
-// Package cluster is who is here: the records of the peers that belong to the
-// cluster, join tokens and the join itself, gossip with the liveness that comes
-// of it, and the one TLS port on which peers and users meet.
+// Package cluster knows which peers belong to the cluster, and which of them are alive. It does not decide what becomes
+// of a dead peer's pods: other packages subscribe to [Members] and read the records.
 //
-// Its parts are composed by package peer: [Registry] and [Tokens] over a
-// raftstore.Store, [JoinHandler] on the API port and [Join] on the machine that
-// comes, [Port] for TLS, [Members] for gossip. Keys and certificates are in
-// cluster/identity, Raft membership is in cluster/voters.
+// [Registry] keeps the peers' records in the store, and [Tokens] the join tokens. [Join] and [JoinHandler] are the two
+// ends of a join. [Port] is the one TLS port for peers and users, and [Members] is gossip.
 //
-// The package does not decide what becomes of pods when a peer dies: others
-// subscribe to [Members] and read the records. It never imports their packages.
+// cluster/identity has a peer's keys and certificates, which cluster/rotation and cluster/gossipkey replace.
+// cluster/voters chooses Raft's voters. cluster/keyring encrypts Secrets, and cluster/siteconfig stores the settings that
+// all peers share.
+//
+// Start with members.go and registry.go.
 package cluster

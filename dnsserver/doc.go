@@ -10,4 +10,6 @@
 // It knows nothing of gossip, of networks or of how the informers are fed:
 // those come in as functions and as a [Source]. package peer makes one [Server]
 // per peer and points the pods' resolv.conf at it.
+//
+// Start with [Server].
 package dnsserver
