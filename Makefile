@@ -20,10 +20,16 @@ STAMP      := -s -w -X main.version=$(VERSION) -X helm.sh/helm/v4/internal/versi
   -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=$(word 2,$(subst ., ,$(KUBERNETES)))
 BENCH      ?= .
 PREFIX     ?= /usr/local
-# Where goroutines meet, tests run with the race detector; what else there is runs without. The longest come first.
-RACE       := ./node/... ./raftstore/... ./admin/alert ./control/apiserver/direct ./cluster/... ./volume/copies ./dnsserver ./internal/follow ./network/ingress ./network/ingress/acme ./network/ingress/relay ./volume/operation/runner ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./volume/mounts ./volume/journal/... ./admin/status/monitor ./runtime/...
-# The two that take longest come first.
-UNIT        = ./network ./control/apiserver $(filter-out $(shell go list $(RACE) ./network ./control/apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry ./test/repo ./test/sim/internal/...
+# The packages in which goroutines meet. They are also tested with the race detector. The longest come first.
+RACE       := ./node/... ./raftstore/... ./volume/copies ./network/ingress ./runtime/... ./network/overlay/userwg ./cluster/... \
+  ./dnsserver ./network/ingress/acme ./network/ingress/relay ./network/announce ./network/routes ./network/refused ./admin/alert \
+  ./admin/status/monitor ./control/apiserver/direct ./internal/follow ./volume/operation/runner ./volume/mounts ./volume/journal/...
+# All packages that need no lab, the slowest first.
+SLOW       := ./network ./node ./control/apiserver ./volume/copies ./raftstore ./volume/store/btrfs ./runtime/podman ./network/ingress
+UNIT        = $(SLOW) $(filter-out $(shell go list $(SLOW)),$(shell go list ./... | grep -v '/rookery/test/')) \
+  ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry ./test/repo ./test/sim/internal/...
+# The lab tests of `make test`, which show the main job on real Podman.
+MAIN_TESTS := TestSurvivesItsMachine|TestLosingAPeer|TestRolloutFailsNoRequest
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
 SHORT_LABS := compose faults e2e volumes livedin delivery engine pools blackout halfdead restore manual witness restarts baddays hidden families pressure problems release
@@ -55,7 +61,7 @@ KILLS      ?= 200
 # Where make check learns of vulnerabilities. Empty: there is no way there.
 VULNDB     ?= https://vuln.go.dev
 
-.PHONY: build up down deps deps-test deps-soak deps-go env quick test in-process sim sim-race lab-count corpus unit race unit-race upgrade-test lab-test console-test system-test soak kills month check bench fuzz packages release npm clean
+.PHONY: build up down deps deps-test deps-soak deps-go env quick test test-extended main-labs other-labs in-process sim sim-race lab-count corpus unit race unit-race upgrade-test lab-test console-test system-test soak kills month check bench fuzz packages release npm clean
 
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
@@ -125,11 +131,21 @@ env:
 
 # All tests that need no root, as any user. Go's cache answers for the packages that a change does not reach.
 quick: deps-go bin/gotestsum bin/pebble
-	ROOKERY_SKIP_ROOT=1 FORMAT=pkgname test/run.sh quick ./test/sim $(RACE) $(UNIT) -- $(SHORT) -p 4 -parallel 4 $(TIMEOUT) $(RUN:%=-run='%')
+	ROOKERY_SKIP_ROOT=1 FORMAT=pkgname test/run.sh quick ./test/sim $(UNIT) -- $(SHORT) -p 4 -parallel 4 $(TIMEOUT) $(RUN:%=-run='%')
 
-test: APART := release
-test: deps-test build upgrade-test in-process lab-test console-test system-test lab-count
+# It compiles Kubernetes once.
+test: deps-test build in-process main-labs
 	@test/recap.sh
+
+# The rest of what CI runs. It compiles Kubernetes twice more: for the last release, and for the race detector.
+test-extended: deps-test build upgrade-test race other-labs console-test system-test lab-count
+	@test/recap.sh
+
+main-labs: build
+	$(MAKE) -o build lab-test RUN='$(MAIN_TESTS)' TIER=main
+
+other-labs: build
+	$(MAKE) -o build lab-test APART=release SKIP='$(MAIN_TESTS)'
 
 # No other lab runs beside this one: the earlier program gives a restarting peer only the 10 s of its lease.
 upgrade-test: build
@@ -137,10 +153,10 @@ upgrade-test: build
 
 # Where one of them waits the other works.
 in-process: deps-go bin/gotestsum
-	$(MAKE) -j3 race unit sim
+	$(MAKE) -j2 unit sim
 
 # Whole peers in virtual time (docs/design/simulation.md). SEEDS=7 or SEEDS=100-200 chooses the walks, and STORY=1 prints each.
-sim: TIMEOUT = -timeout $(if $(SHORT),45m,0) # it shares the processor with two other tiers
+sim: TIMEOUT = -timeout $(if $(SHORT),45m,0) # it shares the processor with the unit tests
 sim: deps-go bin/gotestsum
 	FORMAT=$(if $(STORY),standard-verbose,testname) test/run.sh sim ./test/sim -- $(SHORT) -count=1 $(TIMEOUT) $(RUN:%=-run='%')
 	@[ $(MAKELEVEL) != 0 ] || grep -q '"Action":"run"' "$${RESULTS:-bin/tests}/sim.json" || { echo 'no test of test/sim matches RUN' >&2; exit 1; }
@@ -158,16 +174,16 @@ bin/gotestsum:
 
 # Without root or Podman these fail: a test that is skipped in silence proves nothing.
 race: deps-go bin/gotestsum
-	CGO_ENABLED=1 FORMAT=pkgname test/run.sh race $(RACE) -- -race $(SHORT) -p 2 -parallel 6 -count=1 $(TIMEOUT) $(RUN:%=-run='%')
+	CGO_ENABLED=1 FORMAT=pkgname test/run.sh race $(RACE) -- -race $(SHORT) -p 3 -parallel 6 -count=1 $(TIMEOUT) $(RUN:%=-run='%')
 
 unit: deps-go bin/gotestsum
-	FORMAT=pkgname test/run.sh unit $(UNIT) -- $(SHORT) -p 2 -parallel 3 -count=1 $(TIMEOUT) $(RUN:%=-run='%')
+	FORMAT=pkgname test/run.sh unit $(UNIT) -- $(SHORT) -p 4 -parallel 3 -count=1 $(TIMEOUT) $(RUN:%=-run='%')
 	cd third_party/inf && go test -vet=off -count=1 .
 
 # The others with the race detector, too. That takes too long for each run of the tests.
 # The detector needs cgo, with which the jail cannot drop the privileges of all its threads.
 unit-race:
-	$(MAKE) race RACE='$(filter-out %/cmd/delivery/jail,$(UNIT))'
+	$(MAKE) race RACE='$(filter-out %/cmd/delivery/jail $(shell go list $(RACE)),$(shell go list $(UNIT)))'
 
 # Helm 4 is `rookery helm`. Helm 3 is in a module of its own: nothing of it is in the binary or its go.mod.
 bin/helm3: bin/helm%: test/helm/go.mod test/helm/go.sum
@@ -266,7 +282,7 @@ bin/rookery-%: | deps-go
 # RUN=TestName runs that test alone; with ROOKERY_LAB_SYSTEM=debian13 or podman6 the peers boot that system.
 lab-test: build bin/gotestsum $(RELEASE) $(HELMS) $(GATEWAY) $(OPERATORS) $(DEVICES) $(DEBIAN) $(DOCKER) $(LIVED_IN) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
 	packages='$(LABS)'; [ -z '$(RUN)' ] || packages=$$(grep -rlE 'func ($(RUN))\(' $(LABS) | xargs -r dirname | sort -u | sed 's,^test,./test,'); \
-	test/run.sh $(or $(TIER),labs)$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
+	test/run.sh $(or $(TIER),labs)$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$') $(if $(SKIP),-skip='^($(SKIP))$$')
 
 # The web console in Chromium. It takes two cores, so no other lab runs beside it. WALKS=logs runs the walks that match.
 console-test: build bin/gotestsum admin/console/node_modules/.package-lock.json

@@ -57,7 +57,7 @@ var (
 	errSoakTest = errors.New("it is skipped with -short")
 )
 
-// runsInCI is nil if `make test` runs a test. That has all packages outside test/, the simulation, the console and the short labs.
+// runsInCI is nil if .ci/run runs a test. That has all packages outside test/, the simulation, the console and the short labs.
 func runsInCI(t *testing.T, dir, name string) error {
 	labs := strings.Fields(regexp.MustCompile(`(?m)^SHORT_LABS :=.*`).FindString(textOf(t, "Makefile")))
 	if lab, ok := strings.CutPrefix(dir, "test/"); ok && lab != "console" && lab != "sim" && !slices.Contains(labs, lab) {
