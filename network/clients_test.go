@@ -185,6 +185,9 @@ func TestTheClientsTunnel(t *testing.T) {
 	}
 }
 
+// takeTunnelsPort gives the tunnel's port to the device "other". It repeats while the daemon restores the tunnel first.
+const takeTunnelsPort = "until ip link add other type vxlan id 290 dstport 290; do ip link del rookery-pub; done"
+
 func TestClientsAreMasqueradedWhereTheTunnelIsBroken(t *testing.T) {
 	l := newLabOf(t, 2, "wireguard", "46")
 	entry, home := l.hosts[0], l.hosts[1]
@@ -209,7 +212,7 @@ func TestClientsAreMasqueradedWhereTheTunnelIsBroken(t *testing.T) {
 			"ip saddr 10.42.0.0/16 accept; ip6 saddr fd42::/56 accept; reject"),
 		firewall("input", "policy drop; ct state established accept; iifname { eth0, wan } accept"),
 		firewall("prerouting", "meta l4proto { tcp, udp } fib saddr . iif oif missing drop"),
-		[2]string{"ip link del rookery-pub; ip link add other type vxlan id 290 dstport 290", "ip link del other"},
+		[2]string{takeTunnelsPort, "ip link del other"},
 	) {
 		for _, m := range few(1, home, entry) {
 			t.Log(m.name, fault[0])

@@ -178,7 +178,7 @@ func TestNoClientOfAListenerPassesTheFirewallUnjudged(t *testing.T) {
 	answers(8123, served)
 
 	t.Log("without the tunnel, only published ports are masqueraded")
-	home.run("sh", "-ec", "ip link del rookery-pub; ip link add other type vxlan id 290 dstport 290")
+	home.run("sh", "-ec", takeTunnelsPort)
 	l.peers()
 	answers(80, func(site string) string { return "a " + entry.own(site) })
 	answers(8123, func(string) string { return refused })

@@ -9,7 +9,8 @@ import (
 )
 
 func TestMergeImages(t *testing.T) {
-	web, lost := []adminwire.ImageUse{{"n/deployment/web", "app:1"}}, []adminwire.ImageUse{{"n/cronjob/c", "lost:1"}}
+	web := []adminwire.ImageUse{{Workload: "n/deployment/web", Ref: "app:1"}}
+	lost := []adminwire.ImageUse{{Workload: "n/cronjob/c", Ref: "lost:1"}}
 	var got []string
 	for _, row := range mergeImages([]Image{
 		{Uses: web, Missing: map[string]string{"h3": "no room"}},

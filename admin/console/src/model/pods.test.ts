@@ -6,7 +6,7 @@ import { verdictOn } from "./applications";
 import { podState } from "./pods";
 
 test("the state of a pod agrees with the peers' verdict", () => {
-  const file = `${test.info().project.testDir}/../../internal/objects/health/testdata/pods.yaml`;
+  const file = `${test.info().project.testDir}/../../../api/health/testdata/pods.yaml`;
   const cases = parse(readFileSync(file, "utf8")) as Record<string, { status: Pod["status"]; healthy?: boolean; reason?: string }>;
   for (const [name, { status, healthy = false, reason }] of Object.entries(cases)) {
     const { tone, obstacle } = podState({ metadata: {}, spec: { containers: [{ name: "c" }] }, status } as Pod);
@@ -15,7 +15,7 @@ test("the state of a pod agrees with the peers' verdict", () => {
 });
 
 test("the state of a workload agrees with the peers' verdict", () => {
-  const file = `${test.info().project.testDir}/../../internal/objects/health/testdata/workloads.yaml`;
+  const file = `${test.info().project.testDir}/../../../api/health/testdata/workloads.yaml`;
   const cases = parse(readFileSync(file, "utf8")) as Record<string, { object: Partial<Job>; refused?: string; failure?: string }>;
   for (const [name, { object, ...want }] of Object.entries(cases)) {
     expect.soft(verdictOn({ metadata: {}, ...object } as Job), name).toEqual(want);
