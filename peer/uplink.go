@@ -19,8 +19,8 @@ import (
 // uplinkWriteTime bounds the wait for a quorum.
 const uplinkWriteTime = 5 * time.Second
 
-// uplinkRecord is a [dnsserver.Internet]: it records that outside names have resolved at the site. The record is a
-// Node's annotation, so it is written once, outlasts restarts, and counts on all peers. All fields are required.
+// uplinkRecord implements [dnsserver.Internet]. It records that the site has resolved an Internet name at least once.
+// The record is an annotation on a Node, so it survives restarts and every peer can read it. All fields are required.
 type uplinkRecord struct {
 	Self   string
 	Nodes  corelisters.NodeLister

@@ -7,7 +7,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 )
 
-// Settings asks for the site's settings. It needs no quorum.
+// Settings returns the site's settings. It works even when the cluster has lost quorum.
 func (c *Client) Settings(ctx context.Context) (s adminwire.Settings, err error) {
 	err = c.call(ctx, http.MethodGet, "settings", &s)
 	return s, err

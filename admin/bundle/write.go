@@ -17,7 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/admin/machines"
 )
 
-// writeSigned is [Write]. key and meter may be nil.
+// writeSigned writes a bundle, and signs it if key is not nil. meter may be nil.
 func writeSigned(to io.Writer, info Info, parts []Part, key *PrivateKey, meter machines.Meter) error {
 	info.Format, info.Parts = plainFormat, parts
 	if info.Name != "" {

@@ -14,8 +14,9 @@ import (
 // the claims do.
 const RecordName, RecordProjectKey = "compose-project", "project"
 
-// RecordedName is the project's name in the data of a [projectdir.SiteName], fit for a command that is suggested to root. A tenant
-// can write anything there, so it is the namespace unless it differs from that only by underscores.
+// RecordedName returns the project name from the data of the ConfigMap [RecordName]. The result is safe to put in a
+// command that is suggested to root: a tenant can write anything to the ConfigMap, so RecordedName returns the namespace
+// unless the stored name differs from it only by underscores.
 func RecordedName(namespace string, data map[string]string) string {
 	if name := data[RecordProjectKey]; strings.ReplaceAll(name, "_", "-") == namespace {
 		return name

@@ -77,7 +77,7 @@ type Fill struct {
 	Owners *Owners
 }
 
-// FileEdit is new content for the file of a [alias.File], which has to have this ETag still.
+// FileEdit is new content for the file of an [alias.File]. It applies only if the file still has this ETag.
 type FileEdit struct {
 	Content []byte
 	ETag    string

@@ -1,4 +1,5 @@
-// Package passkeywire is what the daemon asks of cmd/passkey, as JSON on standard input and output.
+// Package passkeywire defines the JSON messages that the daemon exchanges with the program cmd/passkey over the
+// program's standard input and output.
 package passkeywire
 
 import (

@@ -127,7 +127,8 @@ func (s *subject) complete() error {
 	}
 	for _, g := range s.groups {
 		if g == "" || strings.HasPrefix(g, "system:") && g != adminapi.Group {
-			return fmt.Errorf("group %q: groups that begin with system: are given by the API itself, all but %s; choose another and bind a role to it", g, adminapi.Group)
+			return fmt.Errorf("group %q: groups that begin with system: are given by the API itself, all but %s; choose another and bind a role to it",
+				g, adminapi.Group)
 		}
 	}
 	if s.expires == 0 {

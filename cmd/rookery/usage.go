@@ -86,7 +86,9 @@ func printUsage(out io.Writer, u adminapi.Usage, q adminapi.UsageQuery) error {
 	table(adminapi.UsageOfWorkloads, "NAMESPACE\tWORKLOAD", u.Workloads, func(s adminapi.Series) {
 		printSeries(w, printable.Line(s.Namespace)+"\t"+printable.Line(strings.ToLower(s.Kind)+"/"+s.Name), s)
 	})
-	table(adminapi.UsageOfVolumes, "NAMESPACE\tCLAIM", u.Volumes, func(s adminapi.Series) { printSeries(w, printable.Line(s.Namespace)+"\t"+printable.Line(s.Name), s) })
+	table(adminapi.UsageOfVolumes, "NAMESPACE\tCLAIM", u.Volumes, func(s adminapi.Series) {
+		printSeries(w, printable.Line(s.Namespace)+"\t"+printable.Line(s.Name), s)
+	})
 	return w.Flush()
 }
 

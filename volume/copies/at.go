@@ -68,7 +68,7 @@ func (c *Copier) lendToReader(ctx context.Context, name string, readOnly bool) (
 	return path, done, nil
 }
 
-// cloneSnapshot is lend without the files: the other volume gets only the snapshot.
+// cloneSnapshot gives the volume to a snapshot of the volume name. It does not restore the snapshot's files.
 func cloneSnapshot(ctx context.Context, p planner, store volume.Snapshotter, name, id, to string) (string, error) {
 	err := p.holding(ctx, func() error {
 		l, _ := p.lookup(name)

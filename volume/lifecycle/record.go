@@ -56,7 +56,8 @@ type State struct {
 	// Pinned: the primary may hold no lease, so no copy is promoted by itself. That is so in a cluster of two peers, and
 	// while the claim says to wait. A volume that is made of kept data begins so. Only the primary takes it away.
 	Pinned bool `json:"pinned,omitempty"`
-	// Unwatched: the record is from a release that kept no InSync. All copies count as in sync.
+	// Unwatched reports that InSync is unknown, so all copies count as in sync. It is set if the stored state is missing
+	// or damaged, or if the volume's home or source snapshot differs from that of the last epoch.
 	Unwatched bool `json:"unwatched,omitempty"`
 	// Synchronous is the [Record.Synchrony] that the primary keeps. While there is one, the copies in sync have every
 	// acknowledged write: the primary acknowledges none that one of Mirrors lacks, and only these become InSync.

@@ -46,8 +46,7 @@ type Peer struct {
 	Answering map[netip.Addr]string `json:"answering,omitempty"`
 	// Room is how many bytes more its volumes may have, by their kind.
 	Room map[string]int64 `json:"room,omitempty"`
-	// DiskFault is why no container could start on it now, such as "the disk with its containers is full". Earlier
-	// versions do not say.
+	// DiskFault is why no container could start on it now, such as "the disk with its containers is full".
 	DiskFault string `json:"diskFault,omitempty"`
 	// Unknown has the paths, devices and images that it could not look up, with the reason. [Ports] is a key too.
 	Unknown map[string]string `json:"unknown,omitempty"`

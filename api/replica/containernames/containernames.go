@@ -1,5 +1,5 @@
-// Package containernames reads the names that Docker would give the containers of a Compose project's workloads. It
-// changes nothing: apps/compose/deploy refuses a name that is in use, and admin/status reports one that runs twice.
+// Package containernames returns the names that Docker would give the containers of a Compose project's workloads.
+// Package apps/compose/deploy uses them to refuse a name that is in use, and admin/status to report duplicate names.
 package containernames
 
 import (

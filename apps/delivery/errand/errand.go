@@ -1,6 +1,6 @@
-// Package errand is what the daemon and the program cmd/delivery tell each other when a user of the console asks for work
-// that needs compose-go or go-git. peer/routes/errands takes the request, supervise starts the program in its jail, and perform
-// is the program's part.
+// Package errand defines the messages between the daemon and the program cmd/delivery. The daemon runs that program when
+// a console user asks for work that needs compose-go or go-git. Package peer/routes/errands receives the HTTP request,
+// package supervise starts the program in a sandbox, and package perform does the work inside the program.
 //
 // The program has no credentials. It inherits a socket on which the daemon answers as the API would answer that user.
 package errand

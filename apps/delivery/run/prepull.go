@@ -22,7 +22,8 @@ type prepullConfig struct {
 	Owner, Revision string
 }
 
-// prepull gets a revision's images to the site before anything changes. It returns when the pods could start without a registry. It is cheap if the site has the images already.
+// prepull gets a revision's images to the site before anything changes. It returns when the pods could start without a
+// registry. It is cheap if the site has the images already.
 func prepull(ctx context.Context, cfg prepullConfig, pods []apply.Pod) error {
 	if len(pods) == 0 {
 		return nil

@@ -1,5 +1,5 @@
 // Package bundlecmd is the half of `rookery bundle` that renders: it finds the files and images to pack, and hands a
-// bundle's files to their Source. Only cmd/rookery calls it, as package bundlerequest says.
+// bundle's files to their Source. Only cmd/rookery runs these commands; package bundlerequest defines its requests.
 package bundlecmd
 
 import (

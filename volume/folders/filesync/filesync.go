@@ -44,9 +44,11 @@ type Pair struct {
 	Replacing func(ctx context.Context, hash string) error
 }
 
-// Sync makes both sides equal. If neither has changed, it reads no content and returns base. The result replaces base
-// after an error too. [fileops.ErrChanged] means that a side was written to during the copy: call Await and Sync
-// again. After any other error the caller backs off, because each try may copy the whole file.
+// Sync makes both sides equal. If neither has changed, it reads no content and returns base. The caller must pass the
+// returned Base to the next call, even if Sync returns an error.
+//
+// The error is [fileops.ErrChanged] if either file changed during the copy; call Await and then Sync again. After any
+// other error the caller should back off, because each attempt may copy the whole file.
 func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 	machine, err := p.sendAccess(ctx, &base)
 	if err != nil {

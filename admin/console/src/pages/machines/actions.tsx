@@ -13,7 +13,7 @@ import { drain } from "./drain";
 import { drainAnnotation, hasDrain, isCordoned, type Machine } from "./model";
 import { RemoveDialog } from "./remove";
 
-/** It removes the request of an earlier drain, which would count again if the leader has not removed it yet. */
+/** Cordons a machine, and removes any earlier drain request so that the cordon does not restart that drain. */
 async function cordon(name: string) {
   await merge(kinds.pathOf(kinds.nodes, "", name), {
     metadata: { annotations: { [drainAnnotation]: null } }, spec: { unschedulable: true },
