@@ -65,6 +65,7 @@ func (s *Site) AddPeer() *Peer {
 		Programs: s.records.programs(), Log: s.log.With("on", p.Name),
 	})
 	s.Must(err)
+	go func() { s.Must(p.machine.WriteBack()) }()
 	if len(s.Peers) == 0 {
 		s.Must(p.found())
 	} else {

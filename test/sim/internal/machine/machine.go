@@ -48,7 +48,7 @@ type kernel struct {
 	journals *journalSocket
 }
 
-// New returns a machine with an empty disk.
+// New returns a machine with an empty disk. The caller runs [Disk.WriteBack].
 func New(cfg Config) (*Machine, error) {
 	disk, err := newDisk(cfg.Dir, cfg.Synced)
 	if err != nil {
@@ -57,7 +57,6 @@ func New(cfg Config) (*Machine, error) {
 	m := &Machine{cfg: cfg, Disk: disk}
 	m.engine = newEngine(m)
 	m.PowerOn()
-	go m.writeBack()
 	return m, nil
 }
 

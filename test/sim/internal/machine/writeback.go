@@ -9,11 +9,12 @@ import (
 // writeBackEvery is vm.dirty_expire_centisecs.
 const writeBackEvery = 30 * time.Second
 
-// writeBack syncs what has changed, now and then, as the kernel does.
-func (m *Machine) writeBack() {
-	for range time.Tick(writeBackEvery) {
-		if err := m.Sync(); err != nil {
-			panic(err) // the real disk has failed
+// WriteBack syncs changed files periodically, as the kernel does. It returns only when the real disk fails.
+func (d *Disk) WriteBack() error {
+	for {
+		time.Sleep(writeBackEvery)
+		if err := d.Sync(); err != nil {
+			return err
 		}
 	}
 }
