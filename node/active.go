@@ -2,6 +2,10 @@ package node
 
 import (
 	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/host/system"
 )
 
 // active is since when a pod is active, by a clock that nobody sets: the one that counts
@@ -17,33 +21,30 @@ type activity struct {
 	noted *active   // the same for the next daemon
 }
 
-// beActive notes since when the pod is active, once in the daemon's life: from then on it
-// counts by a clock that is not set. What a former daemon noted counts if the machine was
-// not booted since; else the start that the API was told, unless that lies in the future,
-// as where the clock was ahead then or begins in 1970 now. Called with mu.
-func (w *worker) beActive(now time.Time) {
-	if !w.activity.since.IsZero() {
+// begin notes since when the pod is active, once in the daemon's life. An earlier daemon's note counts unless the machine was
+// booted since. Otherwise the start time in the API counts, unless that is in the future, as after a clock was set back.
+func (a *activity) begin(pod *v1.Pod, machine system.System, now time.Time) {
+	if !a.since.IsZero() {
 		return
 	}
-	boot, since := w.a.cfg.System.Boot(), w.a.cfg.System.Uptime()
+	boot, uptime := machine.Boot(), machine.Uptime()
 	var been time.Duration
-	if was := w.activity.noted; was != nil && was.Boot == boot && boot != "" {
-		been = since - was.Since
-	} else if start := w.pod.Status.StartTime; start != nil {
+	if a.noted != nil && a.noted.Boot == boot && boot != "" {
+		been = uptime - a.noted.Since
+	} else if start := pod.Status.StartTime; start != nil {
 		been = now.Sub(start.Time)
 	}
 	been = max(been, 0)
-	w.activity.since = now.Add(-been)
+	a.since = now.Add(-been)
 	if boot != "" {
-		w.activity.noted = &active{Boot: boot, Since: since - been}
+		a.noted = &active{Boot: boot, Since: uptime - been}
 	}
 }
 
-// deadline is when activeDeadlineSeconds are over; zero: never. Called with mu.
-func (w *worker) deadline() time.Time {
-	s := w.pod.Spec.ActiveDeadlineSeconds
-	if s == nil {
-		return time.Time{}
+// deadline returns when the pod's activeDeadlineSeconds are over; zero: never.
+func (a *activity) deadline(pod *v1.Pod) time.Time {
+	if seconds := pod.Spec.ActiveDeadlineSeconds; seconds != nil {
+		return a.since.Add(time.Duration(*seconds) * time.Second)
 	}
-	return w.activity.since.Add(time.Duration(*s) * time.Second)
+	return time.Time{}
 }

@@ -38,17 +38,18 @@ type Agent struct {
 
 	contents
 	reporting
-	images   *images.Manager
-	copies   imageCopies
-	carried  carriedImage
-	layers   *layers.Keeper
-	prober   *probe.Prober
-	node     *registrar
-	usage    *usage.Sampler
-	ledger   *ledger
-	plugins  plugins
-	pressure *pressure
-	sharing  sharing
+	images    *images.Manager
+	copies    imageCopies
+	carried   carriedImage
+	layers    *layers.Keeper
+	prober    *probe.Prober
+	node      *registrar
+	usage     *usage.Sampler
+	ledger    *ledger
+	plugins   plugins
+	pressure  *pressure
+	sharing   sharing
+	processes processWatch
 	// reclaim removes from the disk what nobody needs, and returns how many bytes that were.
 	reclaim func(ctx context.Context) (freed int64, err error)
 
@@ -63,11 +64,11 @@ type Agent struct {
 
 // contents are of pods' volumes.
 type contents struct {
-	mounts   *mounts.Manager
-	objects  *objects
-	followed *followed
-	certs    *podcerts.Manager
-	taking   sync.Mutex // held in [worker.takeExclusive], before any other lock
+	mounts    *mounts.Manager
+	objects   *objects
+	followed  *followed
+	certs     *podcerts.Manager
+	exclusive exclusiveClaims
 }
 
 // reporting is how the API hears of pods.
@@ -124,6 +125,7 @@ func New(cfg Config) (*Agent, error) {
 		api:       api{pods: core.Pods().Lister(), informer: core.Pods().Informer(), services: core.Services().Lister()},
 		prober:    probe.NewProber(),
 		workers:   map[types.UID]*worker{},
+		sharing:   sharing{offers: map[types.UID]offer{}, guests: map[*worker]string{}},
 		list:      list{orphans: map[string]bool{}},
 		reporting: reporting{caster: record.NewBroadcaster()},
 	}
@@ -261,10 +263,10 @@ func (a *Agent) close() {
 	workers := a.workers
 	a.workers = map[types.UID]*worker{}
 	a.mu.Unlock()
+	a.wg.Wait() // the workers' contexts have ended with that of Run
 	for _, w := range workers {
-		w.close()
+		w.state.close() // it has no owner any more
 	}
-	a.wg.Wait()
 }
 
 // isClosed: the workers are gone, although their pods run on.
@@ -309,16 +311,16 @@ func (a *Agent) podChanged(pod *v1.Pod) {
 	}
 	w := a.workers[pod.UID]
 	if w == nil {
-		w = newWorker(a, a.ctx, pod)
+		w = newWorker(a, pod)
 		a.workers[pod.UID] = w
 	}
 	a.mu.Unlock()
-	w.update(pod)
+	w.send(func(s *podState) { s.update(pod) })
 }
 
 func (a *Agent) podDeleted(pod *v1.Pod) {
 	if w := a.worker(pod.UID); w != nil {
-		w.podGone()
+		w.send((*podState).deleted)
 	}
 }
 
@@ -332,8 +334,8 @@ func (a *Agent) drop(w *worker) {
 	a.sharing.forget(w)
 	a.writer.forget(w.uid)
 	a.ledger.release(w.uid)
+	a.exclusive.forget(w.uid)
 	a.unfollow(w.uid)
-	w.close()
 }
 
 // follow has the pod's files follow the objects that they are made from.
@@ -356,7 +358,7 @@ func (a *Agent) CertificateFaults(report func(id, what, do string)) { a.certs.Fa
 func (a *Agent) filesChanged(pods []types.UID) {
 	for _, uid := range pods {
 		if w := a.worker(uid); w != nil {
-			w.refresh()
+			w.send((*podState).refresh)
 		}
 	}
 }

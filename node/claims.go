@@ -1,10 +1,11 @@
 package node
 
 import (
+	"iter"
+
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/api/claimref"
-	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -15,12 +16,9 @@ func (a *Agent) ClaimUsers(each func(pod *v1.Pod, claims []string, running bool)
 	a.mu.Lock()
 	known = (a.list.known || a.list.accounted) && len(a.list.orphans) == 0
 	a.mu.Unlock()
-	for _, w := range a.allWorkers() {
-		w.mu.Lock()
-		pod, use := w.pod, w.use()
-		w.mu.Unlock()
-		if use != unused {
-			each(pod, claimref.All(pod, pod.Namespace), use == mounted)
+	for _, snap := range a.snapshots() {
+		if snap.claims != unused {
+			each(snap.pod, claimref.All(snap.pod, snap.pod.Namespace), snap.claims == mounted)
 		}
 	}
 	return known && !a.isClosed()
@@ -38,40 +36,32 @@ const (
 	mounted
 )
 
-// use is called with mu.
-func (w *worker) use() claimUse {
+func (s *podState) claimUse() claimUse {
 	switch {
-	case w.ending.over || w.parked() || len(claimref.All(w.pod, "")) == 0:
+	case s.ending.over || s.parked() || len(claimref.All(s.pod, "")) == 0:
 		return unused
-	case w.files.ready || !w.view.known || w.view.sandbox != nil && w.view.sandbox.Running:
+	case s.files.ready || !s.view.known || s.view.running():
 		return mounted
 	}
 	return awaited
 }
 
-// abandonVolumes ends the wait of a pod that ends: a volume may be on a peer that is away. Called with mu.
-func (w *worker) abandonVolumes() {
-	if t := w.busy[""]; t != nil && !w.ending.halt.Since.IsZero() && (t.Kind == plan.SetupVolumes || t.Kind == refreshVolumes) {
-		t.cancel()
-	}
-}
-
-// tellUse says if what the pod does with its claims has changed. Called with mu.
-func (w *worker) tellUse() {
-	if use := w.use(); use != w.reports.use && w.a.cfg.ClaimsChanged != nil {
-		w.reports.use = use
-		w.a.cfg.ClaimsChanged()
+// noteClaimUse calls [Config.ClaimsChanged] if the pod's use of its claims has changed.
+func (s *podState) noteClaimUse() {
+	if use := s.claimUse(); use != s.reports.use && s.a.cfg.ClaimsChanged != nil {
+		s.reports.use = use
+		s.afterPublish(s.a.cfg.ClaimsChanged)
 	}
 }
 
 // User names a pod of this peer that uses a claim, running or about to; "": there is none.
 func (a *Agent) User(namespace, claim string) (pod string) {
-	a.eachUser(namespace, claim, func(w *worker) {
-		if !w.parked() {
-			pod = w.pod.Name
+	for _, snap := range a.users(namespace, claim) {
+		if !snap.parked {
+			return snap.pod.Name
 		}
-	})
-	return pod
+	}
+	return ""
 }
 
 // VolumeChanged has the pods of this peer that wait for a volume try again at once, with the PersistentVolume as it is now.
@@ -81,33 +71,31 @@ func (a *Agent) VolumeChanged(pv *v1.PersistentVolume) {
 		return
 	}
 	a.objects.news(objectKey{volumeKind, "", pv.Name}, pv)
-	var waiting []*worker
-	a.eachUser(ref.Namespace, ref.Name, func(w *worker) { waiting = append(waiting, w) })
-	for _, w := range waiting {
-		w.refresh()
+	for w := range a.users(ref.Namespace, ref.Name) {
+		w.send((*podState).refresh)
 	}
 }
 
 // Sandboxes are those of the pods of this peer that use a claim. starting: a pod that is about to has none yet.
 func (a *Agent) Sandboxes(namespace, claim string) (all []*runtime.Sandbox, starting bool) {
-	a.eachUser(namespace, claim, func(w *worker) {
-		if w.view.sandbox == nil {
+	for _, snap := range a.users(namespace, claim) {
+		if snap.sandbox == nil {
 			starting = true
 		} else {
-			all = append(all, w.view.sandbox)
+			all = append(all, snap.sandbox)
 		}
-	})
+	}
 	return all, starting
 }
 
-// eachUser calls do, with mu, for the pods that use a claim.
-func (a *Agent) eachUser(namespace, claim string, do func(*worker)) {
-	for _, w := range a.allWorkers() {
-		w.mu.Lock()
-		if !w.ending.over && claimref.Uses(w.pod, namespace, claim) {
-			do(w)
+// users yields the pods that use a claim and have not ended.
+func (a *Agent) users(namespace, claim string) iter.Seq2[*worker, *snapshot] {
+	return func(yield func(*worker, *snapshot) bool) {
+		for w, snap := range a.snapshots() {
+			if !snap.ending.over && claimref.Uses(snap.pod, namespace, claim) && !yield(w, snap) {
+				return
+			}
 		}
-		w.mu.Unlock()
 	}
 }
 
@@ -117,19 +105,5 @@ func (a *Agent) VolumesChanged() {
 		if a.mounts.Outdated(w.uid) {
 			w.kick()
 		}
-	}
-}
-
-// checkPaths notes whether the pod's containers have a volume by a path that is outdated. Once they have ended, the
-// volumes are set up anew. Called with mu.
-func (w *worker) checkPaths() {
-	t, runs := w.busy[""], w.view.sandbox != nil && w.view.sandbox.Running
-	switch w.files.outdated = w.a.mounts.Outdated(w.uid); {
-	case !w.files.outdated:
-	case !runs && t == nil:
-		w.a.mounts.Forget(w.uid)
-		w.files.outdated, w.files.ready = false, false
-	case runs && t != nil && (t.Kind == plan.SetupVolumes || t.Kind == refreshVolumes):
-		t.cancel() // it waits for the end of these containers
 	}
 }

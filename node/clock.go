@@ -31,11 +31,10 @@ func (a *Agent) watchClock(ctx context.Context) {
 func (a *Agent) RenewTokens() {
 	a.mounts.ForgetTokens()
 	for _, w := range a.allWorkers() {
-		w.mu.Lock()
-		has := w.files.renew != nil
-		w.mu.Unlock()
-		if has {
-			w.refresh()
-		}
+		w.send(func(s *podState) {
+			if s.files.renew != nil {
+				s.refresh()
+			}
+		})
 	}
 }

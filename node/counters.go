@@ -26,14 +26,14 @@ func (a *Agent) sample(ctx context.Context) (*usage.Sample, error) {
 	if s.Network, err = usage.Network("/proc", "self"); err != nil {
 		return nil, err
 	}
-	for _, w := range a.allWorkers() {
-		pod, err := w.counters(ctx)
+	for _, snap := range a.snapshots() {
+		pod, err := snap.meter().counters(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case errors.Is(err, runtime.ErrNotFound):
 		case err != nil:
-			a.log.Warn("read usage of pod", "pod", w.name(), "err", err)
+			snap.warn("read usage of pod", "err", err)
 		case len(pod.Containers) > 0:
 			s.Pods = append(s.Pods, pod)
 		}
@@ -41,11 +41,17 @@ func (a *Agent) sample(ctx context.Context) (*usage.Sample, error) {
 	return s, nil
 }
 
-// counters are those of the pod's running containers.
-func (w *worker) counters(ctx context.Context) (usage.Pod, error) {
-	w.mu.Lock()
-	pod, sandbox := w.pod, w.view.sandbox
-	w.mu.Unlock()
+// A meter measures what one pod uses. Its methods block.
+type meter struct {
+	podContext
+	sandbox *runtime.Sandbox // nil: there is none
+}
+
+func (s *snapshot) meter() meter { return meter{s.podContext, s.sandbox} }
+
+// counters returns those of the pod's running containers.
+func (m meter) counters(ctx context.Context) (usage.Pod, error) {
+	pod, sandbox := m.pod, m.sandbox
 	out := usage.Pod{Namespace: pod.Namespace, Name: pod.Name, UID: string(pod.UID), Labels: pod.Labels}
 	if start := pod.Status.StartTime; start != nil {
 		out.Started = start.Time
@@ -56,7 +62,7 @@ func (w *worker) counters(ctx context.Context) (usage.Pod, error) {
 	out.Sandbox = sandbox.ID
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	used, err := w.a.cfg.Runtime.Usage(call, *sandbox)
+	used, err := m.a.cfg.Runtime.Usage(call, *sandbox)
 	if err != nil {
 		return out, err
 	}
@@ -92,17 +98,16 @@ func (a *Agent) files(ctx context.Context) (*usage.Files, error) {
 	if pids, ok := seen[eviction.PIDAvailable]; ok {
 		out.Processes, out.MaxProcesses = pids.Capacity-pids.Available, pids.Capacity
 	}
-	for _, w := range a.allWorkers() {
-		pod, active := w.active()
-		if !active {
+	for _, snap := range a.snapshots() {
+		if !snap.active() {
 			continue
 		}
-		d, err := w.disk(ctx)
+		d, err := snap.meter().disk(ctx)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		if err != nil {
-			a.log.Warn("measure pod", "pod", w.name(), "err", err)
+			snap.warn("measure pod", "err", err)
 			continue
 		}
 		files := usage.PodFiles{Containers: map[string]usage.ContainerFiles{}, Volumes: map[string]runtime.Space{}, Other: d.volumes.Other}
@@ -112,7 +117,7 @@ func (a *Agent) files(ctx context.Context) (*usage.Files, error) {
 		for name, u := range d.volumes.EmptyDirs {
 			files.Volumes[name] = u
 		}
-		out.Pods[string(pod.UID)] = files
+		out.Pods[string(snap.pod.UID)] = files
 	}
 	return out, nil
 }

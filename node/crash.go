@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"time"
@@ -53,71 +54,72 @@ func (e exit) crashed() bool {
 	return e.code != 0 && !e.stopped && !e.shutdown && (e.sandboxRan || e.code != killed)
 }
 
-// noteStop remembers that a container is stopped by this agent, and why. Called with mu.
-func (w *worker) noteStop(action plan.Action) {
-	if w.ending.halt.Since.IsZero() {
-		w.memory[action.Container].Interrupt()
-	}
-	c := w.container(action.ID)
-	if c.starved != nil { // it is back at once: a backoff would outlast the shortage
-		w.memory[action.Container].Backoff = 0
-	}
-	if c.stopped = true; action.Unhealthy {
-		c.failed = action.Why
-	}
-}
-
-// exitOf is called with mu.
-func (w *worker) exitOf(c runtime.Container, name string) exit {
-	known, m, newest := w.container(c.ID), w.memory[name], plan.Newest(w.view.sandbox, name)
+func (s *podState) exitOf(c runtime.Container, name string) exit {
+	known, m, newest := s.attempts.of(c.ID), s.memory[name], plan.Newest(s.view.sandbox, name)
 	e := exit{
 		code: c.ExitCode, oom: c.OOMKilled, stopped: known.stopped, unhealthy: known.failed != "", watched: known.ours || known.asked,
-		shutdown: m != nil && m.Interrupted || w.a.node.isStopping(), sandboxRan: w.view.sandbox != nil && w.view.sandbox.Running,
-		stale: newest == nil || newest.ID != c.ID || w.pod.DeletionTimestamp != nil,
+		shutdown: m != nil && m.Interrupted || s.a.node.isStopping(), sandboxRan: s.view.running(),
+		stale: newest == nil || newest.ID != c.ID || s.pod.DeletionTimestamp != nil,
 	}
-	if told := oldStatus(w.pod, name); told != nil {
-		for _, end := range []*v1.ContainerStateTerminated{told.State.Terminated, told.LastTerminationState.Terminated} {
+	if reported := containerStatus(&s.pod.Status, name); reported != nil {
+		for _, end := range []*v1.ContainerStateTerminated{reported.State.Terminated, reported.LastTerminationState.Terminated} {
 			e.stale = e.stale || end != nil && end.ContainerID == "podman://"+c.ID
 		}
 	}
 	return e
 }
 
-// tellCrash passes on a container that has just been seen to have exited, if that was a crash. It is called before
-// anything could remove its log.
-func (w *worker) tellCrash(pod *v1.Pod, c runtime.Container, message string) {
-	name, _, ours := spec.ContainerIdentity(c)
-	if !ours || w.a.cfg.Crashed == nil {
-		return
-	}
-	w.mu.Lock()
-	e, failed := w.exitOf(c, name), w.container(c.ID).failed
-	w.mu.Unlock()
-	if !e.crashed() {
-		return
-	}
-	end := status.Terminated(&c, message)
-	crash := Crash{
-		Pod: pod, ID: c.ID, Name: name, Image: c.Image, ExitCode: c.ExitCode,
-		Reason: end.Reason, Message: cmp.Or(failed, end.Message), Started: c.Started, Stopped: c.Finished,
-	}
-	if e.unhealthy && !e.oom {
-		crash.Reason = "Unhealthy"
-	}
-	ctx, cancel := context.WithTimeout(w.ctx, 5*time.Second) // its restart waits
-	defer cancel()
-	out := &tail.Buffer{Max: crashBytes}
-	crash.LogErr = w.a.cfg.Runtime.Logs(ctx, c.ID, runtime.LogOptions{Tail: new(int64(crashLines))}, out, out)
-	crash.Log = out.String()
-	w.a.cfg.Crashed(w.ctx, crash)
+// exited is a container that has just been seen to have exited. Its methods block.
+type exited struct {
+	podContext
+	container runtime.Container
+	name      string
+	attempt   int
+	exit      exit
+	failed    string // see [attempt]
 }
 
-// tellStartError passes on a container whose program could not be started.
-func (w *worker) tellStartError(pod *v1.Pod, c *v1.Container, id string, err error) {
-	if w.a.cfg.Crashed != nil {
-		w.a.cfg.Crashed(w.ctx, Crash{
-			Pod: pod, ID: id, Name: c.Name, Image: c.Image,
-			ExitCode: 128, Reason: "StartError", Message: err.Error(), Stopped: time.Now(),
-		})
+// How much of the log stands in for a termination message, as in kubelet.
+const fallbackLines, fallbackBytes = 80, 2048
+
+// message returns the container's termination message.
+func (e exited) message(ctx context.Context) string {
+	message, err := e.a.mounts.TerminationMessage(e.pod.UID, e.name, e.attempt)
+	if err != nil {
+		e.warn("read termination message", "container", e.name, "err", err)
 	}
+	wanted := spec.Find(e.pod, e.name)
+	if message != "" || wanted == nil || e.container.ExitCode == 0 ||
+		wanted.TerminationMessagePolicy != v1.TerminationMessageFallbackToLogsOnError {
+		return message
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	var out bytes.Buffer
+	if err := e.a.cfg.Runtime.Logs(ctx, e.container.ID, runtime.LogOptions{Tail: new(int64(fallbackLines))}, &out, &out); err != nil {
+		e.warn("read log for termination message", "container", e.name, "err", err)
+	}
+	return string(out.Bytes()[max(0, out.Len()-fallbackBytes):])
+}
+
+// reportCrash calls [Config.Crashed] if the container has crashed.
+func (e exited) reportCrash(ctx context.Context, message string) {
+	if e.a.cfg.Crashed == nil || !e.exit.crashed() {
+		return
+	}
+	c := e.container
+	end := status.Terminated(&c, message)
+	crash := Crash{
+		Pod: e.pod, ID: c.ID, Name: e.name, Image: c.Image, ExitCode: c.ExitCode,
+		Reason: end.Reason, Message: cmp.Or(e.failed, end.Message), Started: c.Started, Stopped: c.Finished,
+	}
+	if e.exit.unhealthy && !e.exit.oom {
+		crash.Reason = "Unhealthy"
+	}
+	call, cancel := context.WithTimeout(ctx, 5*time.Second) // the restart waits
+	defer cancel()
+	out := &tail.Buffer{Max: crashBytes}
+	crash.LogErr = e.a.cfg.Runtime.Logs(call, c.ID, runtime.LogOptions{Tail: new(int64(crashLines))}, out, out)
+	crash.Log = out.String()
+	e.a.cfg.Crashed(ctx, crash)
 }

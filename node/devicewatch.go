@@ -64,8 +64,9 @@ func (d *deviceWatch) sync(ctx context.Context, _ bool) error {
 	var pods []*v1.Pod
 	before := d.since
 	d.since = map[lack]time.Time{}
-	for _, w := range d.a.allWorkers() {
-		pod, l, lacks := w.lack()
+	for w, snap := range d.a.snapshots() {
+		pod := snap.pod
+		l, lacks := lackOf(snap)
 		if pods = append(pods, pod); !lacks {
 			continue
 		}
@@ -76,7 +77,7 @@ func (d *deviceWatch) sync(ctx context.Context, _ bool) error {
 			}
 		}
 		if err := d.replace(ctx, pod, l); err != nil {
-			faults = append(faults, l.fault(w.name(), err))
+			faults = append(faults, l.fault(w.name, err))
 		}
 	}
 	d.mu.Lock()
@@ -92,15 +93,13 @@ func (d *deviceWatch) sync(ctx context.Context, _ bool) error {
 	})
 }
 
-// lack tells whether the pod is to run, and lacks a device.
-func (w *worker) lack() (_ *v1.Pod, _ lack, lacks bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	l := lack{w.uid, w.a.plugins.Lost(w.pod)}
+// lackOf reports whether a pod is to run, and lacks a device.
+func lackOf(snap *snapshot) (_ lack, lacks bool) {
+	l := lack{snap.pod.UID, snap.a.plugins.Lost(snap.pod)}
 	if l.lost == "" {
-		l.lost = devices.Lost(w.pod, w.admission.devices)
+		l.lost = devices.Lost(snap.pod, snap.devices)
 	}
-	return w.pod, l, w.ending.halt.Since.IsZero() && (l.lost != "" || len(w.awaitingDevices()) > 0)
+	return l, !snap.ending.begun() && (l.lost != "" || snap.awaitsDevice)
 }
 
 func (l lack) fault(pod string, stays error) deviceplugin.Fault {

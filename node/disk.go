@@ -50,8 +50,8 @@ func (a *Agent) imageDisk() (images.Disk, error) {
 // namedImages are those of the pods that are bound here.
 func (a *Agent) namedImages() []string {
 	var out []string
-	for _, w := range a.allWorkers() {
-		out = slices.AppendSeq(append(out, imageRefs(w.spec())...), maps.Values(w.ranImages()))
+	for _, snap := range a.snapshots() {
+		out = slices.AppendSeq(append(out, imageRefs(snap.pod)...), maps.Values(snap.ran))
 	}
 	return out
 }

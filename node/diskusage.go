@@ -5,8 +5,6 @@ import (
 	"errors"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/mounts"
@@ -23,13 +21,11 @@ type diskUsage struct {
 }
 
 // disk measures the pod's files.
-func (w *worker) disk(ctx context.Context) (diskUsage, error) {
-	w.mu.Lock()
-	pod, sandbox := w.pod, w.view.sandbox
-	w.mu.Unlock()
+func (m meter) disk(ctx context.Context) (diskUsage, error) {
+	pod, sandbox := m.pod, m.sandbox
 	out := diskUsage{containers: map[string]runtime.DiskUsage{}}
 	var err error
-	if out.volumes, err = w.a.mounts.Disk(ctx, pod); err != nil {
+	if out.volumes, err = m.a.mounts.Disk(ctx, pod); err != nil {
 		return out, err
 	}
 	if sandbox == nil {
@@ -37,7 +33,7 @@ func (w *worker) disk(ctx context.Context) (diskUsage, error) {
 	}
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	byID, err := w.a.cfg.Runtime.Disk(call, *sandbox)
+	byID, err := m.a.cfg.Runtime.Disk(call, *sandbox)
 	if err != nil {
 		return out, err
 	}
@@ -55,9 +51,9 @@ func (w *worker) disk(ctx context.Context) (diskUsage, error) {
 }
 
 // usage is what eviction has to know of the pod; onDisk asks for that too, which is not cheap.
-func (w *worker) usage(ctx context.Context, onDisk bool) (eviction.Usage, error) {
+func (m meter) usage(ctx context.Context, onDisk bool) (eviction.Usage, error) {
 	var out eviction.Usage
-	counted, err := w.counters(ctx)
+	counted, err := m.counters(ctx)
 	if err != nil {
 		return out, err
 	}
@@ -69,15 +65,15 @@ func (w *worker) usage(ctx context.Context, onDisk bool) (eviction.Usage, error)
 	if !onDisk {
 		return out, nil
 	}
-	d, err := w.disk(ctx)
+	d, err := m.disk(ctx)
 	if err != nil {
 		return out, err
 	}
 	out.Volumes, out.Layers = d.volumes.All(), d.all.Layer
-	switch logs := string(w.a.cfg.Logs); { // they count only on the disk that has them
-	case logs == "" || sameDisk(logs, w.a.node.store()):
+	switch logs := string(m.a.cfg.Logs); { // they count only on the disk that has them
+	case logs == "" || sameDisk(logs, m.a.node.store()):
 		out.Layers = out.Layers.Add(d.all.Logs)
-	case sameDisk(logs, w.a.cfg.Dir):
+	case sameDisk(logs, m.a.cfg.Dir):
 		out.Volumes = out.Volumes.Add(d.all.Logs)
 	}
 	for i := range out.Containers {
@@ -101,23 +97,27 @@ func (a *Agent) holdToLimits(ctx context.Context) {
 	for ctx.Err() == nil {
 		backoff.Sleep(ctx, pause)
 		began := time.Now()
-		for _, w := range a.allWorkers() {
-			pod, active := w.active()
-			if !active || !eviction.Limited(pod) {
+		for w, snap := range a.snapshots() {
+			if !snap.active() || !eviction.Limited(snap.pod) {
 				continue
 			}
-			if err := w.holdToLimits(ctx, pod); err != nil && ctx.Err() == nil && !errors.Is(err, runtime.ErrUnavailable) {
-				a.log.Warn("measure pod", "pod", w.name(), "err", err)
+			exceeded, err := snap.meter().exceeded(ctx)
+			if err != nil && ctx.Err() == nil && !errors.Is(err, runtime.ErrUnavailable) {
+				snap.warn("measure pod", "err", err)
+			}
+			if exceeded != "" {
+				w.evict(exceeded, hardGrace, nil, nil)
 			}
 		}
 		pause = min(max(measureAgain, measureShare*time.Since(began)), measureLate)
 	}
 }
 
-func (w *worker) holdToLimits(ctx context.Context, pod *v1.Pod) error {
-	d, err := w.disk(ctx)
+// exceeded returns which limit on its files the pod exceeds, as a message; empty: none.
+func (m meter) exceeded(ctx context.Context) (string, error) {
+	d, err := m.disk(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
 	volumes, containers := map[string]int64{}, map[string]int64{}
 	for name, u := range d.volumes.EmptyDirs {
@@ -126,10 +126,5 @@ func (w *worker) holdToLimits(ctx context.Context, pod *v1.Pod) error {
 	for name, u := range d.containers {
 		containers[name] = u.Layer.Bytes + u.Logs.Bytes
 	}
-	if message := eviction.Exceeded(pod, volumes, containers, d.volumes.Other.Bytes); message != "" {
-		if w.evict(message, hardGrace, nil, nil) {
-			w.a.log.Warn("pod is evicted", "pod", w.name(), "reason", message)
-		}
-	}
-	return nil
+	return eviction.Exceeded(m.pod, volumes, containers, d.volumes.Other.Bytes), nil
 }

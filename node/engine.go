@@ -106,7 +106,7 @@ func (a *Agent) engineEvent(e runtime.Event) {
 		return
 	}
 	if w := a.worker(id.UID); w != nil {
-		w.touch(e)
+		w.send(func(s *podState) { s.engineEvent(e) })
 	}
 }
 
@@ -157,13 +157,18 @@ func (a *Agent) resync(ctx context.Context, renewed bool) {
 	a.node.engineUp()
 	newest, old := newestOf(list)
 	for _, w := range a.allWorkers() {
-		w.listed(newest[w.uid])
+		w.call(func(s *podState) { s.listed(newest[w.uid]) }) // snapshots have the sandboxes before the list counts as known
 	}
 	a.mu.Lock()
 	a.list.known, a.list.apart = true, false
 	a.mu.Unlock()
 	for _, w := range a.allWorkers() {
-		w.kickIfNew()
+		w.send(func(s *podState) {
+			if !s.view.known { // the pod has arrived between the two loops
+				s.listed(newest[w.uid])
+			}
+			s.requestStepIfNew()
+		})
 	}
 	for uid, s := range newest {
 		if !a.inUse(uid) {
@@ -214,7 +219,7 @@ func (a *Agent) listAll(ctx context.Context) ([]runtime.Sandbox, error) {
 }
 
 // forgetLate has the next list made at once, for what held up the last one has changed or is
-// known by now. It may be called with a worker's mu.
+// known by now.
 func (a *Agent) forgetLate() {
 	a.mu.Lock()
 	a.list.late, a.list.pause = nil, 0
@@ -243,7 +248,7 @@ func (a *Agent) resyncApart(why error, renewed bool) {
 		a.log.Warn("a sandbox hangs, so that they cannot be listed; each pod is looked at alone", "err", why)
 	}
 	for _, w := range a.allWorkers() {
-		w.lookAlone(all)
+		w.send(func(s *podState) { s.lookAlone(all) })
 	}
 }
 
@@ -261,15 +266,12 @@ func (a *Agent) Hanging() map[string]error {
 
 func (a *Agent) hangingPods() map[string]error {
 	var out map[string]error
-	for _, w := range a.allWorkers() {
-		w.mu.Lock()
-		err := w.view.late
-		w.mu.Unlock()
-		if err != nil {
+	for w, snap := range a.snapshots() {
+		if snap.late != nil {
 			if out == nil {
 				out = map[string]error{}
 			}
-			out[w.name()] = err
+			out[w.name] = snap.late
 		}
 	}
 	return out

@@ -9,7 +9,6 @@ import (
 	"k8s.io/client-go/tools/record"
 
 	"github.com/rundigitalplatform/rookery/internal/backoff"
-	"github.com/rundigitalplatform/rookery/node/spec"
 )
 
 // startEvents sends what is recorded to the API; the broadcaster aggregates and
@@ -60,43 +59,10 @@ func (s *politeSink) Patch(e *v1.Event, data []byte) (*v1.Event, error) {
 
 // starting counts the pods that are to become Ready, and for which something is being done.
 func (a *Agent) starting() (pods int) {
-	for _, w := range a.allWorkers() {
-		w.mu.Lock()
-		busy := len(w.busy) > 0 && w.ending.halt.Since.IsZero()
-		w.mu.Unlock()
-		if busy {
+	for _, snap := range a.snapshots() {
+		if snap.working && !snap.ending.begun() {
 			pods++
 		}
 	}
 	return pods
-}
-
-func (w *worker) event(kind, reason, format string, args ...any) {
-	w.a.events.Eventf(w.ref(), kind, reason, format, args...)
-}
-
-func (w *worker) containerEvent(container, kind, reason, format string, args ...any) {
-	ref := w.ref()
-	ref.FieldPath = fieldPath(w.spec(), container)
-	w.a.events.Eventf(ref, kind, reason, format, args...)
-}
-
-func (w *worker) ref() *v1.ObjectReference {
-	pod := w.spec()
-	return &v1.ObjectReference{
-		Kind: "Pod", APIVersion: "v1",
-		Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, ResourceVersion: pod.ResourceVersion,
-	}
-}
-
-func fieldPath(pod *v1.Pod, container string) string {
-	for i := range pod.Spec.InitContainers {
-		if pod.Spec.InitContainers[i].Name == container {
-			return "spec.initContainers{" + container + "}"
-		}
-	}
-	if spec.Ephemeral(pod, container) != nil {
-		return "spec.ephemeralContainers{" + container + "}"
-	}
-	return "spec.containers{" + container + "}"
 }

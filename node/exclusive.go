@@ -2,56 +2,69 @@ package node
 
 import (
 	"fmt"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )
 
-// takeExclusive gives a pod all its ReadWriteOncePod claims until it has ended, or none and says who has one. The
-// scheduler sees to that too, but not for a pod that names its peer. A pod that has begun has its claims, so a new
-// daemon needs no record of them.
-func (w *worker) takeExclusive(pod *v1.Pod, src spec.Sources) error {
-	holds := func(w *worker) bool { return w.files.taken || w.begun() }
-	w.mu.Lock()
-	has := holds(w)
-	w.mu.Unlock()
-	if has {
+// exclusiveClaims gives each ReadWriteOncePod claim to one pod at a time. The scheduler does that too, but not for a pod that
+// names its peer. A pod that has begun holds its claims, so a new daemon needs no record of them.
+type exclusiveClaims struct {
+	mu    sync.Mutex
+	taken map[types.UID]bool
+}
+
+// holds reports whether a pod has been given its claims.
+func (e *exclusiveClaims) holds(snap *snapshot) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return snap.begun || e.taken[snap.pod.UID]
+}
+
+// take gives a pod all of its ReadWriteOncePod claims until it has ended, or returns which other pod holds one.
+func (e *exclusiveClaims) take(snap *snapshot, src spec.Sources) error {
+	if e.holds(snap) {
 		return nil
 	}
-	volumes, err := w.a.mounts.Exclusive(pod, src)
+	pod := snap.pod
+	volumes, err := snap.a.mounts.Exclusive(pod, src)
 	if err != nil {
 		return err
 	}
-	w.a.taking.Lock()
-	defer w.a.taking.Unlock()
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	for _, v := range volumes {
-		namespace, claim := claimref.Of(pod, v)
-		w.a.eachUser(namespace, claim, func(other *worker) {
-			if other != w && holds(other) {
-				err = fmt.Errorf("volume %q: volume uses the ReadWriteOncePod access mode and is already in use by "+
+		for w, other := range snap.a.users(claimref.Of(pod, v)) {
+			if w.uid != pod.UID && (other.begun || e.taken[w.uid]) {
+				return fmt.Errorf("volume %q: volume uses the ReadWriteOncePod access mode and is already in use by "+
 					"another pod: %s has to end first", v.Name, claimref.Relative(other.pod, pod.Namespace))
 			}
-		})
+		}
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.files.taken = err == nil
-	return err
+	if e.taken == nil {
+		e.taken = map[types.UID]bool{}
+	}
+	e.taken[pod.UID] = true
+	return nil
 }
 
-// offerClaims has the pods that may wait for the claims of one that has ended try again at once.
+func (e *exclusiveClaims) forget(uid types.UID) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.taken, uid)
+}
+
+// offerClaims has the pods that may wait for the claims of a pod that has ended try again at once.
 func (a *Agent) offerClaims(ended *v1.Pod) {
-	var waiting []*worker
 	for _, claim := range claimref.All(ended, ended.Namespace) {
-		a.eachUser(ended.Namespace, claim, func(w *worker) {
-			if !w.files.taken && !w.begun() {
-				waiting = append(waiting, w)
+		for w, snap := range a.users(ended.Namespace, claim) {
+			if !a.exclusive.holds(snap) {
+				w.send((*podState).refresh)
 			}
-		})
-	}
-	for _, w := range waiting {
-		w.refresh()
+		}
 	}
 }

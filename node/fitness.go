@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -28,12 +28,6 @@ func (c *Config) unfit() string {
 	return c.Unfit()
 }
 
-// silenced tells whether the leader has called the pod not ready since this peer became unfit. Called with mu.
-func (w *worker) silenced() bool {
-	w.reports.silenced = (health.Silenced(w.pod) || w.reports.silenced) && w.a.cfg.unfit() != ""
-	return w.reports.silenced
-}
-
 // processFinder is a runtime that finds a process of a container without its engine; 0: it has none.
 type processFinder interface {
 	Process(s *runtime.Sandbox, container string) (pid int, err error)
@@ -44,56 +38,66 @@ type processFinder interface {
 // restart, and counts only if the pod must not run twice: then a successor waits for it.
 func (a *Agent) Unattended() (pod string) {
 	finder, can := a.cfg.Runtime.(processFinder)
-	for _, w := range a.allWorkers() {
-		if can && w.unattended(finder) {
-			pod = w.name()
+	if !can {
+		return ""
+	}
+	p := &a.processes
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.before, p.pids = p.pids, map[string]int{}
+	for w, snap := range a.snapshots() {
+		if p.check(finder, w, snap) {
+			pod = w.name
 		}
 	}
 	return pod
 }
 
-func (w *worker) unattended(finder processFinder) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	s := w.view.sandbox
-	if s == nil || !s.Running || w.pod.Spec.RestartPolicy != v1.RestartPolicyAlways {
+// processWatch remembers a process of each running container, by container ID, to notice its end without the engine.
+type processWatch struct {
+	mu           sync.Mutex
+	pids, before map[string]int // of this round, and of the last one
+}
+
+// check reports whether a container of the pod has no process, and lets the pod's owner know.
+func (p *processWatch) check(finder processFinder, w *worker, snap *snapshot) (unattended bool) {
+	sandbox, once := snap.sandbox, snap.a.cfg.Once
+	if sandbox == nil || !sandbox.Running || snap.pod.Spec.RestartPolicy != v1.RestartPolicyAlways {
 		return false
 	}
 	lives := func(pid int) bool { return pid > 0 && !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
-	unneeded := w.ending.halt.Remove && (w.a.cfg.Once == nil || !w.a.cfg.Once.Applies(w.pod))
-	return slices.ContainsFunc(s.Containers, func(c runtime.Container) bool {
-		if c.State != runtime.Running {
-			return false
+	unneeded := snap.ending.halt.Remove && (once == nil || !once.Applies(snap.pod))
+	for _, c := range sandbox.Containers {
+		known, last := snap.attempts[c.ID], p.before[c.ID]
+		if p.pids[c.ID] = last; c.State != runtime.Running || unneeded && known.stopped || lives(last) {
+			continue
 		}
-		known := w.container(c.ID)
-		if unneeded && known.stopped || lives(known.pid) {
-			return false
-		}
-		pid, err := finder.Process(s, c.ID)
+		pid, err := finder.Process(sandbox, c.ID)
+		p.pids[c.ID] = cmp.Or(pid, last)
 		// In a virtual machine, as with Kata, a container never has a process that can be found. Such a sandbox
 		// has an infra container.
-		gone := pid == 0 && (err == nil && known.pid != 0 || !lives(s.PID))
-		if gone && w.view.late == nil { // the engine has no event if conmon cannot fork, as in a fenced pod
-			w.markDirty()
+		gone := pid == 0 && (err == nil && last != 0 || !lives(sandbox.PID))
+		if gone != known.gone || gone && snap.late == nil {
+			w.send(func(s *podState) { s.noteGone(c.ID, gone) })
 		}
-		if gone != known.gone || gone && w.view.late == nil {
-			go w.kick() // it takes mu
-		}
-		known.pid, known.gone = cmp.Or(pid, known.pid), gone
-		return gone
-	})
+		unattended = unattended || gone
+	}
+	return unattended
 }
 
-// reportGone tells of containers that are gone before the engine is asked, which may hang.
-func (w *worker) reportGone() {
-	w.mu.Lock()
-	s, pod := w.view.sandbox, w.pod
-	gone := func(c runtime.Container) bool { return c.State == runtime.Running && w.container(c.ID).gone }
-	if s == nil || w.reports.status == nil || !slices.ContainsFunc(s.Containers, gone) {
-		w.mu.Unlock()
-		return
+// noteGone records whether a running container has lost its processes.
+func (s *podState) noteGone(id string, gone bool) {
+	s.attempts.of(id).gone = gone
+	if gone && s.view.late == nil { // the engine has no event if conmon cannot fork, as in a fenced pod
+		s.view.markDirty()
 	}
-	status := w.report(time.Now(), w.ending.over)
-	w.mu.Unlock()
-	w.a.writer.submit(pod, status, false)
+	s.requestStep()
+}
+
+// reportGone reports containers without a process before the engine is asked, which may hang.
+func (s *podState) reportGone() {
+	gone := func(c runtime.Container) bool { return c.State == runtime.Running && s.attempts.of(c.ID).gone }
+	if s.reports.status != nil && slices.ContainsFunc(s.view.containers(), gone) {
+		s.a.writer.submit(s.pod, s.report(time.Now(), s.ending.over), false)
+	}
 }

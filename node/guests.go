@@ -25,7 +25,7 @@ import (
 // labelJoined of a guest's sandbox has the ID of the one whose network it joins.
 const labelJoined = "io.rookery.joined"
 
-// orphanedKey has the result of [worker.noteOrphaned] among the obstacles. No container has that name.
+// orphanedKey has the result of [podState.noteOrphaned] among the obstacles. No container has that name.
 const orphanedKey = "/orphaned"
 
 var errOrphaned = errors.New("the container whose network it joins has ended")
@@ -39,45 +39,60 @@ type offer struct {
 	starting bool
 }
 
-// sharing is where the workers of guests and of owners meet. Its lock is taken with a worker's, and takes none.
+// sharing is where the workers of guests and of the pods that they join meet.
 type sharing struct {
 	mu     sync.Mutex
 	offers map[types.UID]offer
 	guests map[*worker]string // the ID of the sandbox that each has joined, if any
 }
 
-// share tells the other workers how the pod's network is. It returns those to which that is news. Called with mu.
-func (w *worker) share() (concerned []*worker) {
-	s, all, starting := w.view.sandbox, &w.a.sharing, w.checkPending()
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.offers == nil {
-		all.offers, all.guests = map[types.UID]offer{}, map[*worker]string{}
-	}
-	if podoptions.IsGuest(w.pod) {
-		before := all.guests[w]
-		if all.guests[w] = joinedBy(s); before == joinedBy(s) || s == nil {
-			return nil
+// share publishes the state of the pod's network, and has the pods that depend on it take a step.
+func (s *podState) share() {
+	sandbox := s.view.sandbox
+	var concerned []*worker
+	switch {
+	case s.isGuest():
+		if s.a.sharing.noteGuest(s.w, joinedBy(sandbox)) && sandbox != nil {
+			concerned = s.a.allWorkers() // the pod that it has joined may have ended while no daemon ran
 		}
-		return w.a.allWorkers() // its owner may have ended while no daemon ran
+	case s.view.running() && s.setup.attached && !s.setup.unplugged && !s.ending.begun() && plan.Runs(s.pod, sandbox):
+		concerned = s.a.sharing.noteOffer(s.pod.UID, &offer{s.pod, sandbox, s.setup.podIPs, s.checkPending()})
+	default:
+		concerned = s.a.sharing.noteOffer(s.pod.UID, nil)
 	}
-	before, offered := all.offers[w.uid]
-	offers := s != nil && s.Running && w.setup.attached && !w.setup.unplugged && w.ending.halt.Since.IsZero() && plan.Runs(w.pod, s)
-	if delete(all.offers, w.uid); offers {
-		all.offers[w.uid] = offer{w.pod, s, w.setup.podIPs, starting}
+	for _, other := range concerned {
+		other.kick()
 	}
-	if offers == offered && (!offers || starting == before.starting) {
-		return nil
-	}
-	return slices.Collect(maps.Keys(all.guests))
 }
 
-// checkPending tells whether a running container's health check has no verdict yet. Called with mu.
-func (w *worker) checkPending() bool {
-	return slices.ContainsFunc(w.pod.Spec.Containers, func(c v1.Container) bool {
-		actual := plan.Newest(w.view.sandbox, c.Name)
-		return actual != nil && actual.State != runtime.Exited && w.healthOf(c.Name, actual).State == podoptions.Starting
+// checkPending reports whether a running container's health check has no verdict yet.
+func (s *podState) checkPending() bool {
+	return slices.ContainsFunc(s.pod.Spec.Containers, func(c v1.Container) bool {
+		actual := plan.Newest(s.view.sandbox, c.Name)
+		return actual != nil && actual.State != runtime.Exited && s.healthOf(c.Name, actual).State == podoptions.Starting
 	})
+}
+
+// noteGuest records which sandbox a guest has joined, and reports whether that has changed.
+func (s *sharing) noteGuest(w *worker, joined string) (changed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	changed, s.guests[w] = s.guests[w] != joined, joined
+	return changed
+}
+
+// noteOffer records a pod's offer, which may be nil. If that changes anything for guests, it returns them.
+func (s *sharing) noteOffer(uid types.UID, o *offer) []*worker {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before, offered := s.offers[uid]
+	if delete(s.offers, uid); o != nil {
+		s.offers[uid] = *o
+	}
+	if o == nil && !offered || o != nil && offered && o.starting == before.starting {
+		return nil
+	}
+	return slices.Collect(maps.Keys(s.guests))
 }
 
 func joinedBy(s *runtime.Sandbox) string {
@@ -95,12 +110,12 @@ func (s *sharing) forget(w *worker) {
 }
 
 // offerFor returns the network that a guest has joined if that is still offered, else that of the oldest pod; or nil.
-func (s *sharing) offerFor(guest *v1.Pod, joined string) (best *offer) {
+func (s *sharing) offerFor(guest podContext, joined string) (best *offer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, o := range s.offers {
 		switch {
-		case !podoptions.Joins(guest, o.pod):
+		case !podoptions.Joins(guest.pod, o.pod):
 		case o.sandbox.ID == joined:
 			return &o
 		case best == nil || cmp.Or(o.pod.CreationTimestamp.Compare(best.pod.CreationTimestamp.Time), cmp.Compare(o.pod.Name, best.pod.Name)) < 0:
@@ -116,112 +131,88 @@ func (s *sharing) hasGuests(sandbox string) bool {
 	return slices.Contains(slices.Collect(maps.Values(s.guests)), sandbox)
 }
 
-// sharingNow is [plan.Input.Sharing]. Called with mu.
-func (w *worker) sharingNow() plan.Sharing {
-	s := w.view.sandbox
-	if !podoptions.IsGuest(w.pod) {
-		return plan.Sharing{Exposed: s != nil && !w.setup.unplugged && w.a.cfg.Unplug != nil && w.a.sharing.hasGuests(s.ID)}
+// sharingNow returns [plan.Input.Sharing].
+func (s *podState) sharingNow() plan.Sharing {
+	sandbox := s.view.sandbox
+	if !s.isGuest() {
+		return plan.Sharing{Exposed: sandbox != nil && !s.setup.unplugged && s.a.cfg.Unplug != nil && s.a.sharing.hasGuests(sandbox.ID)}
 	}
-	o := w.a.sharing.offerFor(w.pod, joinedBy(s))
-	stale := o != nil && s != nil && o.sandbox.ID != joinedBy(s)
-	if stale && o.starting && plan.Runs(w.pod, s) { // it stays cut off: in the new network it could bypass the VPN
+	o := s.a.sharing.offerFor(s.podContext, joinedBy(sandbox))
+	stale := o != nil && sandbox != nil && o.sandbox.ID != joinedBy(sandbox)
+	if stale && o.starting && plan.Runs(s.pod, sandbox) { // it stays cut off: in the new network it could bypass the VPN
 		return plan.Sharing{Orphaned: true}
 	}
 	return plan.Sharing{Orphaned: o == nil, Stale: stale}
 }
 
 // dropAddresses has a guest forget the addresses that no owner has any more, for another pod may get them. It returns
-// when to look again; zero: never. Called with mu.
-func (w *worker) dropAddresses(in plan.Input) (again time.Time) {
-	if !in.Orphaned && !in.Stale && in.Sandbox != nil && w.ending.torn == 0 || len(w.setup.podIPs) == 0 || !podoptions.IsGuest(w.pod) {
+// when to look again; zero: never.
+func (s *podState) dropAddresses(in plan.Input) (again time.Time) {
+	if !in.Orphaned && !in.Stale && in.Sandbox != nil && s.ending.torn == notTorn || len(s.setup.podIPs) == 0 || !s.isGuest() {
 		return time.Time{}
 	}
 	holds := func(owner *v1.Pod) bool {
-		return owner.Status.PodIP == w.setup.podIPs[0] && !podutil.IsPodTerminal(owner)
+		return owner.Status.PodIP == s.setup.podIPs[0] && !podutil.IsPodTerminal(owner)
 	}
-	if w.ending.torn == 0 && slices.ContainsFunc(w.owners(), holds) {
+	if s.ending.torn == notTorn && slices.ContainsFunc(s.owners(), holds) {
 		return in.Now.Add(arrivalTime)
 	}
-	w.setup.podIPs, w.setup.attached = nil, false
+	s.setup.podIPs, s.setup.attached = nil, false
 	return time.Time{}
 }
 
-// owners are the pods of this peer whose network a guest may join. Called with mu.
-func (w *worker) owners() []*v1.Pod {
-	pods, _ := w.a.api.pods.Pods(w.pod.Namespace).List(labels.Everything()) // a cache does not fail
-	return slices.DeleteFunc(pods, func(pod *v1.Pod) bool { return !podoptions.Joins(w.pod, pod) })
+// owners are the pods of this peer whose network a guest may join.
+func (p podContext) owners() []*v1.Pod {
+	pods, _ := p.a.api.pods.Pods(p.pod.Namespace).List(labels.Everything()) // a cache does not fail
+	return slices.DeleteFunc(pods, func(pod *v1.Pod) bool { return !podoptions.Joins(p.pod, pod) })
 }
 
 // noteOrphaned keeps the obstacle of a guest that has no network to join. It blocks once all owners have stayed ended for
-// a while: a verb may order the guest first. It returns when to look again; zero: never. Called with mu.
-func (w *worker) noteOrphaned(in plan.Input) (again time.Time) {
-	if !in.Orphaned || plan.Runs(w.pod, in.Sandbox) || plan.Parked(w.pod, w.memory) {
-		delete(w.obstacles, orphanedKey)
+// a while: a verb may order the guest first. It returns when to look again; zero: never.
+func (s *podState) noteOrphaned(in plan.Input) (again time.Time) {
+	if !in.Orphaned || plan.Runs(s.pod, in.Sandbox) || plan.Parked(s.pod, s.memory) {
+		delete(s.obstacles, orphanedKey)
 		return time.Time{}
 	}
-	owners := w.owners()
+	owners := s.owners()
 	mayRun := func(pod *v1.Pod) bool {
 		return slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool { return !podoptions.StateOf(pod, c.Name).Final })
 	}
 	ended := fmt.Sprintf("%s, whose network it joins, is not running: start that first",
-		strings.Join(slices.Sorted(maps.Values(podoptions.NetworkOf(w.pod.Annotations))), " "))
+		strings.Join(slices.Sorted(maps.Values(s.options.NetworkOf)), " "))
 	switch {
 	case slices.ContainsFunc(owners, mayRun):
-		w.obstacles[orphanedKey] = podoptions.Obstacle{Message: plan.WaitsForNetwork, Since: w.pod.CreationTimestamp.Time}
+		s.obstacles[orphanedKey] = podoptions.Obstacle{Message: plan.WaitsForNetwork, Since: s.pod.CreationTimestamp.Time}
 	case len(owners) > 0:
-		w.obstacles.fail(orphanedKey, podoptions.FailedNetwork, ended, in.Now, arrivalTime)
+		s.obstacles.fail(orphanedKey, podoptions.FailedNetwork, ended, in.Now, arrivalTime)
 	default: // it may be between two pods
-		w.obstacles.fail(orphanedKey, podoptions.FailedNetwork, ended, in.Now, retryTime)
+		s.obstacles.fail(orphanedKey, podoptions.FailedNetwork, ended, in.Now, retryTime)
 	}
 	return in.Now.Add(arrivalTime)
 }
 
-// unplug takes the interface from the pod's sandbox.
-func (w *worker) unplug(context.Context) error {
-	if err := w.a.cfg.Unplug(string(w.uid)); err != nil {
-		return err
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.setup.unplugged = true
-	return nil
-}
-
-// replug undoes unplug, for a container that is about to start.
-func (w *worker) replug(ctx context.Context) error {
-	w.mu.Lock()
-	unplugged := w.setup.unplugged
-	w.mu.Unlock()
-	if !unplugged {
-		return nil
-	}
-	return w.attach(ctx)
-}
-
 // attachGuest gives a guest the addresses and the /etc of the pod whose network it has joined.
-func (w *worker) attachGuest(pod *v1.Pod, sandbox *runtime.Sandbox) error {
-	o := w.a.sharing.offerFor(pod, joinedBy(sandbox))
-	if o == nil || o.sandbox.ID != joinedBy(sandbox) {
-		return nil // the next step waits, or makes another sandbox
+func (t sandboxTask) attachGuest() {
+	s, joined := t.state, joinedBy(t.state.view.sandbox)
+	o := s.a.sharing.offerFor(s.podContext, joined)
+	if o == nil || o.sandbox.ID != joined {
+		t.done(nil) // the next step waits, or makes another sandbox
+		return
 	}
-	if err := w.a.mounts.ShareEtc(pod.UID, o.pod.UID); err != nil {
-		return err
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.setup.podIPs, w.setup.attached = o.ips, true
-	return nil
+	files, uid := s.a.mounts, s.pod.UID
+	t.try(func(context.Context) error { return files.ShareEtc(uid, o.pod.UID) },
+		t.then(func() { s.setup.podIPs, s.setup.attached = o.ips, true }))
 }
 
-// makeGuest has a new sandbox join the network that is offered to its pod.
-func (w *worker) makeGuest(s *runtime.SandboxSpec, pod *v1.Pod) (err error) {
-	o := w.a.sharing.offerFor(pod, "")
+// join has a guest's new sandbox join the network that is offered to the guest.
+func (s *sharing) join(sandbox *runtime.SandboxSpec, guest podContext) (err error) {
+	o := s.offerFor(guest, "")
 	if o == nil {
 		return errOrphaned
 	}
-	s.NetworkOf, s.Labels[labelJoined] = o.sandbox, o.sandbox.ID
-	if !s.HostUTS {
-		s.Hostname, err = spec.Nodename(o.pod, w.a.cfg.ClusterDomain)
+	sandbox.NetworkOf, sandbox.Labels[labelJoined] = o.sandbox, o.sandbox.ID
+	if !sandbox.HostUTS {
+		sandbox.Hostname, err = spec.Nodename(o.pod, guest.a.cfg.ClusterDomain)
 	}
 	return err
 }

@@ -48,13 +48,10 @@ type streams struct{ a *Agent }
 // torn down is meant only while there is no other.
 func (s streams) find(namespace, name string) *worker {
 	var removed *worker
-	for _, w := range s.a.allWorkers() {
-		w.mu.Lock()
-		pod, gone := w.pod, w.gone
-		w.mu.Unlock()
+	for w, snap := range s.a.snapshots() {
 		switch {
-		case pod.Namespace != namespace || pod.Name != name:
-		case gone:
+		case snap.pod.Namespace != namespace || snap.pod.Name != name:
+		case snap.gone:
 			removed = w
 		default:
 			return w
@@ -73,35 +70,34 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 		return stream.Container{}, &stream.Error{Status: http.StatusNotFound, Message: fmt.Sprintf("pod %q is not on this peer", pod)}
 	}
 	if name == "" {
-		name = w.spec().Spec.Containers[0].Name
+		name = w.snapshot().pod.Spec.Containers[0].Name
 	}
 	if holder, found := w.holder(name); found {
 		return stream.Container{ID: holder.ID}, nil
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	c := spec.Find(w.pod, name)
+	snap := w.snapshot()
+	c := spec.Find(snap.pod, name)
 	if c == nil {
 		return stream.Container{}, &stream.Error{Status: http.StatusNotFound, Message: fmt.Sprintf("container %q not found in pod %q", name, pod)}
 	}
-	actual := plan.Newest(w.view.sandbox, name)
-	if previous && !w.isLastState(name, actual) {
-		if actual = plan.Previous(w.view.sandbox, name); actual == nil {
+	actual, reported := snap.newest(name), containerStatus(snap.status, name)
+	if previous && !isLastState(reported, actual) {
+		if actual = plan.Previous(snap.sandbox, name); actual == nil {
 			return stream.Container{}, &stream.Error{Status: http.StatusBadRequest,
 				Message: fmt.Sprintf("previous terminated container %q in pod %q not found", name, pod)}
 		}
 	}
 	if actual != nil && actual.State == runtime.Created { // until it starts, the attempt before it is the last one
-		actual = plan.Previous(w.view.sandbox, name)
+		actual = plan.Previous(snap.sandbox, name)
 	}
 	if actual == nil || actual.State == runtime.Created {
-		if m := w.memory[name]; m.Fate == plan.Stays || m.Halted() { // it could not start, or has ended on another peer
+		if m := snap.containers[name]; m.stays || m.halted { // it could not start, or has ended on another peer
 			return stream.Container{}, nil
 		}
 		return stream.Container{}, &stream.Error{Status: http.StatusBadRequest,
-			Message: fmt.Sprintf("container %q in pod %q is waiting to start: %s", name, pod, w.waitingReason(name))}
+			Message: fmt.Sprintf("container %q in pod %q is waiting to start: %s", name, pod, waitingReason(reported))}
 	}
-	of := w.pod
+	of := snap.pod
 	return stream.Container{
 		ID: actual.ID, Running: actual.State == runtime.Running, TTY: c.TTY, Stdin: c.Stdin,
 		Exec: func(command []string) (runtime.ExecOptions, error) {
@@ -120,29 +116,22 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 	}, nil
 }
 
-// isLastState tells whether the status has an attempt as its lastState, which is what kubelet means by the previous
-// log. In a crash loop's backoff that is the newest one. Called with mu.
-func (w *worker) isLastState(name string, attempt *runtime.Container) bool {
-	if attempt == nil || w.reports.status == nil {
-		return false
-	}
-	s := oldStatus(&v1.Pod{Status: *w.reports.status}, name)
-	return s != nil && s.LastTerminationState.Terminated != nil &&
-		s.LastTerminationState.Terminated.ContainerID == "podman://"+attempt.ID
+// isLastState reports whether a container's status has an attempt as its lastState, which is what kubelet means by the
+// previous log. During a crash loop's backoff that is the newest attempt. Both may be nil.
+func isLastState(status *v1.ContainerStatus, attempt *runtime.Container) bool {
+	return attempt != nil && status != nil && status.LastTerminationState.Terminated != nil &&
+		status.LastTerminationState.Terminated.ContainerID == "podman://"+attempt.ID
 }
 
-// waitingReason is what the status says. Called with mu.
-func (w *worker) waitingReason(name string) string {
-	if w.reports.status != nil {
-		pod := &v1.Pod{Status: *w.reports.status}
-		if s := oldStatus(pod, name); s != nil && s.State.Waiting != nil {
-			if s.State.Waiting.Message != "" {
-				return s.State.Waiting.Reason + ": " + s.State.Waiting.Message
-			}
-			return s.State.Waiting.Reason
-		}
+// waitingReason returns why a container waits, from its status, which may be nil.
+func waitingReason(status *v1.ContainerStatus) string {
+	switch {
+	case status == nil || status.State.Waiting == nil:
+		return "ContainerCreating"
+	case status.State.Waiting.Message == "":
+		return status.State.Waiting.Reason
 	}
-	return "ContainerCreating"
+	return status.State.Waiting.Reason + ": " + status.State.Waiting.Message
 }
 
 // Dial implements stream.Pods. It connects inside the pod's network namespace, so
@@ -153,9 +142,8 @@ func (s streams) Dial(ctx context.Context, namespace, pod string, port int32) (n
 	if w == nil {
 		return nil, fmt.Errorf("pod %s/%s is not on this peer", namespace, pod)
 	}
-	w.mu.Lock()
-	sandbox, host := w.view.sandbox, w.pod.Spec.HostNetwork
-	w.mu.Unlock()
+	snap := w.snapshot()
+	sandbox, host := snap.sandbox, snap.pod.Spec.HostNetwork
 	dial := func(address string) (net.Conn, error) { return dialIn(ctx, sandbox, address) }
 	switch {
 	case host:

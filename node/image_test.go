@@ -206,9 +206,9 @@ func TestPullBackoff(t *testing.T) {
 func TestEventsAreAggregatedAndLimited(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.create(app("a", "Never"))
-		worker := w.agent.allWorkers()[0]
+		pod := w.agent.allWorkers()[0].snapshot()
 		for i := range 100 {
-			worker.event(v1.EventTypeWarning, "Unhealthy", "answer %d is wrong", i)
+			pod.event(v1.EventTypeWarning, "Unhealthy", "answer %d is wrong", i)
 			w.sleep(time.Millisecond)
 		}
 		w.sleep(time.Second)

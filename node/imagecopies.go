@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -153,15 +152,9 @@ func (a *Agent) copyImage(ctx context.Context, need ahead.Need) error {
 // mountedImage is [images.Config.Mounted].
 func (a *Agent) mountedImage(uid, ref string) string {
 	if w := a.worker(types.UID(uid)); w != nil {
-		return w.ranImages()[ref]
+		return w.snapshot().ran[ref]
 	}
 	return ""
-}
-
-func (w *worker) ranImages() map[string]string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return maps.Clone(w.ran)
 }
 
 // evictAt is [images.Config.EvictAt]. Images and volumes are taken to be on one disk.

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -11,36 +12,58 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// mountImages makes the files of the images readable that a container mounts, and
-// returns where they are by the name of the volume.
-func (w *worker) mountImages(ctx context.Context, pod *v1.Pod, sandbox *runtime.Sandbox, c *v1.Container) (map[string]string, *waiting) {
-	var out map[string]string
-	for _, vm := range c.VolumeMounts {
-		v := mounts.Find(pod, vm.Name)
-		if v == nil || v.Image == nil || out[v.Name] != "" {
+// imageVolumes are the images that a container mounts as volumes.
+type imageVolumes struct {
+	paths map[string]string // where their files are, by volume name
+	ids   map[string]string // by reference
+}
+
+// mountImages makes the files of the container's image volumes readable. After a fault it returns those that it has found.
+func (c creator) mountImages(ctx context.Context, finder imageFinder) (imageVolumes, *waiting) {
+	out := imageVolumes{paths: map[string]string{}, ids: map[string]string{}}
+	for _, vm := range c.container.VolumeMounts {
+		v := mounts.Find(c.pod, vm.Name)
+		if v == nil || v.Image == nil || out.paths[v.Name] != "" {
 			continue
 		}
-		if v.Image.Reference == "" {
-			return nil, &waiting{"CreateContainerConfigError", fmt.Sprintf("volume %q names no image: set volumes[].image.reference", v.Name), retryConfig, nil}
+		ref := v.Image.Reference
+		if ref == "" {
+			return out, waitFor("CreateContainerConfigError", fmt.Errorf("volume %q names no image: set volumes[].image.reference", v.Name))
 		}
-		image, fault := w.ensureImage(ctx, pod, c.Name, v.Image.Reference, v.Image.PullPolicy)
+		image, fault := finder.ensure(ctx, ref, v.Image.PullPolicy)
 		if fault != nil {
-			return nil, fault
+			return out, fault
 		}
-		call, cancel := context.WithTimeout(ctx, callTimeout)
-		path, err := w.a.cfg.Runtime.MountImage(call, sandbox.ID, w.a.images.Named(v.Image.Reference, image))
-		cancel()
+		out.ids[ref], finder.ran[ref] = image.ID, image.ID
+		path, err := c.mountImage(ctx, ref, image)
 		if err != nil {
-			w.a.images.Forget(v.Image.Reference) // that it is not here may be the reason
-			w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
-			return nil, &waiting{"CreateContainerError", fmt.Sprintf("volume %q: %v", v.Name, err), retryConfig, err}
+			c.containerEvent(c.container.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
+			return out, waitFor("CreateContainerError", fmt.Errorf("volume %q: %w", v.Name, err))
 		}
-		if out == nil {
-			out = map[string]string{}
-		}
-		out[v.Name] = path
+		out.paths[v.Name] = path
 	}
 	return out, nil
+}
+
+// seedVolumes fills the empty volumes that are to begin with the files of the container's image.
+func (c creator) seedVolumes(ctx context.Context) *waiting {
+	mounted := sync.OnceValues(func() (string, error) { return c.mountImage(ctx, c.container.Image, c.image) })
+	if err := c.a.mounts.Seed(ctx, c.pod, c.container.Name, mounted); err != nil {
+		c.containerEvent(c.container.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
+		return waitFor("CreateContainerError", err)
+	}
+	return nil
+}
+
+// mountImage returns the path of an image's files.
+func (c creator) mountImage(ctx context.Context, ref string, image runtime.Image) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	path, err := c.a.cfg.Runtime.MountImage(ctx, c.sandbox.ID, c.a.images.Named(ref, image))
+	if err != nil {
+		c.a.images.Forget(ref) // a missing image may be the cause
+	}
+	return path, err
 }
 
 // imageRefs are the images that a pod names, of containers and of volumes.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"os"
 
@@ -28,13 +27,11 @@ func (a *Agent) kubelet(mux *http.ServeMux) {
 	mux.HandleFunc("GET /pods", func(w http.ResponseWriter, _ *http.Request) {
 		list := v1.PodList{Items: []v1.Pod{}}
 		list.APIVersion, list.Kind = "v1", "PodList"
-		for _, worker := range a.allWorkers() {
-			worker.mu.Lock()
-			pod := *worker.pod
-			if worker.reports.status != nil { // newer than what the API has taken in
-				pod.Status = *worker.reports.status
+		for _, snap := range a.snapshots() {
+			pod := *snap.pod
+			if snap.status != nil { // newer than the API's
+				pod.Status = *snap.status
 			}
-			worker.mu.Unlock()
 			list.Items = append(list.Items, pod)
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -55,11 +52,9 @@ func (a *Agent) kubelet(mux *http.ServeMux) {
 func (a *Agent) probeMetrics(w http.ResponseWriter, _ *http.Request) {
 	var t usage.Exposition
 	t.Metric("prober_probe_total", "Cumulative number of a liveness, readiness or startup probe for a container by result.", "counter", func(add func(float64, ...string)) {
-		for _, worker := range a.allWorkers() {
-			worker.mu.Lock()
-			pod, probes := worker.pod, maps.Clone(worker.probes)
-			worker.mu.Unlock()
-			for name, p := range probes {
+		for _, snap := range a.snapshots() {
+			pod := snap.pod
+			for name, p := range snap.probes {
 				for kind, c := range p.set.Counts() {
 					for result, n := range map[string]int{"successful": c.Passed, "failed": c.Failed, "unknown": c.Unknown} {
 						if n > 0 {

@@ -22,32 +22,32 @@ type LANs interface {
 	Unplug(uid string) error
 }
 
-// attach wires a pod with an address of its own. The scheduler sends none with LANs to a peer that cannot have them.
-func (c Config) attach(ctx context.Context, pod *v1.Pod, pid int) ([]netip.Addr, error) {
-	if network, can := c.Network.(LANs); can {
-		private := !published.IsPublicOn(pod, c.Name)
-		return network.AttachLANs(ctx, string(pod.UID), pid, spec.Ports(pod), private, podoptions.LANs(pod.Annotations))
+// attachNetwork wires a pod with an address of its own. The scheduler sends no pod with LANs to a peer that cannot have them.
+func (p podContext) attachNetwork(ctx context.Context, pid int) ([]netip.Addr, error) {
+	uid, ports := string(p.pod.UID), spec.Ports(p.pod)
+	if network, can := p.a.cfg.Network.(LANs); can {
+		return network.AttachLANs(ctx, uid, pid, ports, !published.IsPublicOn(p.pod, p.a.cfg.Name), p.options.LANs)
 	}
-	return c.Network.Attach(ctx, string(pod.UID), pid, spec.Ports(pod))
+	return p.a.cfg.Network.Attach(ctx, uid, pid, ports)
 }
 
-// leaveLANs ends the addresses that a pod's sandbox has on LANs, if it has any.
-func (c Config) leaveLANs(pod *v1.Pod) error {
-	if network, can := c.Network.(LANs); can && onLAN(pod) {
-		return network.Unplug(string(pod.UID))
+// leaveLANs gives up the addresses that the pod's sandbox has on LANs, if it has any.
+func (p podContext) leaveLANs() error {
+	if network, can := p.a.cfg.Network.(LANs); can && p.onLAN() {
+		return network.Unplug(string(p.pod.UID))
 	}
 	return nil
 }
 
-func onLAN(pod *v1.Pod) bool { return len(podoptions.LANs(pod.Annotations)) > 0 }
+func (p podContext) onLAN() bool { return len(p.options.LANs) > 0 }
 
 // LANDown has a pod attached again, whose interface on a LAN is down. That waits for its lease. It does not block.
 func (a *Agent) LANDown(uid string) {
 	if w := a.worker(types.UID(uid)); w != nil {
-		w.mu.Lock()
-		w.setup.lanDown = true
-		w.mu.Unlock()
-		w.kick()
+		w.send(func(s *podState) {
+			s.setup.lanDown = true
+			s.requestStep()
+		})
 	}
 }
 

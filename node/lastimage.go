@@ -18,8 +18,7 @@ import (
 // request is a container's for an image that is not simply here.
 type request struct {
 	images.Use
-	container string
-	logins    []credentialprovider.TrackedAuthConfig
+	logins []credentialprovider.TrackedAuthConfig
 	// present is the local image of that name, without an ID if there is none.
 	present runtime.Image
 	// own is the id of the image that the pod itself last had under that name; empty if it has not run.
@@ -28,17 +27,17 @@ type request struct {
 	known, hurry bool
 }
 
-func (w *worker) newRequest(pod *v1.Pod, container, ref string, present runtime.Image, logins []credentialprovider.TrackedAuthConfig) request {
-	r := request{Use: w.a.useOf(pod, ref), container: container, logins: logins, present: present, own: w.ranImages()[ref]}
-	last, ok := w.a.images.LastRun(r.Use)
+func (f imageFinder) newRequest(ref string, present runtime.Image, logins []credentialprovider.TrackedAuthConfig) request {
+	r := request{Use: f.a.useOf(f.pod, ref), logins: logins, present: present, own: f.ran[ref]}
+	last, ok := f.a.images.LastRun(r.Use)
 	r.known = ok || r.own != ""
-	r.hurry = r.own != "" || ok && last.Revision == ahead.Revision(pod)
+	r.hurry = r.own != "" || ok && last.Revision == ahead.Revision(f.pod)
 	return r
 }
 
 // loaded says whether the local image of that name was brought by hand.
-func (w *worker) loaded(r request) bool {
-	return r.present.ID != "" && !w.a.images.Pulled(r.present.ID)
+func (f imageFinder) loaded(r request) bool {
+	return r.present.ID != "" && !f.a.images.Pulled(r.present.ID)
 }
 
 // keepImageAnnotation of a pod has it start with the image that its workload last ran, also if its tag has another.
@@ -46,77 +45,75 @@ const keepImageAnnotation = "rookery.io/keep-image"
 
 // lastImage is the local image that the pod, or else its workload, last ran, if the pod may use it. One that is named by
 // its digest can be no other.
-func (w *worker) lastImage(ctx context.Context, r request) (runtime.Image, bool) {
+func (f imageFinder) lastImage(ctx context.Context, r request) (runtime.Image, bool) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if strings.Contains(r.Ref, "@") && r.present.ID != "" {
-		return r.present, w.a.images.Allowed(r.Ref, r.present.ID, r.logins)
+		return r.present, f.a.images.Allowed(r.Ref, r.present.ID, r.logins)
 	}
 	if r.own != "" {
-		if image, err := w.a.images.Lookup(ctx, r.own); err == nil && w.a.images.Allowed(r.Ref, image.ID, r.logins) {
+		if image, err := f.a.images.Lookup(ctx, r.own); err == nil && f.a.images.Allowed(r.Ref, image.ID, r.logins) {
 			return image, true
 		}
 	}
-	image, err := w.a.images.Last(ctx, r.Use, r.logins)
+	image, err := f.a.images.Last(ctx, r.Use, r.logins)
 	return image, err == nil
 }
 
 // replaceOutdated is the image for a container whose tag here is [images.Manager.Outdated]: the one that its workload
 // last ran, or else its registry's. Without either, a pod waits if it takes over from another peer's.
 // That of a new revision, of a DaemonSet or without a controller does not.
-func (w *worker) replaceOutdated(ctx context.Context, pod *v1.Pod, r request, policy v1.PullPolicy) (runtime.Image, *waiting) {
+func (f imageFinder) replaceOutdated(ctx context.Context, r request, policy v1.PullPolicy) (runtime.Image, *waiting) {
 	if r.own == r.present.ID {
 		return r.present, nil // it only restarts
 	}
-	last, err := w.a.images.TakeLast(ctx, r.Use, r.logins)
-	if !w.a.images.Outdated(r.Use, r.present) { // the two could be compared only now
+	last, err := f.a.images.TakeLast(ctx, r.Use, r.logins)
+	if !f.a.images.Outdated(r.Use, r.present) { // the two could be compared only now
 		return r.present, nil
 	}
 	if err == nil {
-		w.containerEvent(r.container, v1.EventTypeNormal, "Pulled",
+		f.record(v1.EventTypeNormal, "Pulled",
 			"The image %q on this peer is outdated, so the one that this workload last ran is used (%.19s)", r.Ref, last.ID)
 		return last, nil
 	}
 	if policy != v1.PullNever && !onlyLocal(r.Ref) {
-		pulled, unpulled := w.a.images.Update(images.Impatient(ctx), r.Ref, r.logins)
+		pulled, unpulled := f.a.images.Update(images.Impatient(ctx), r.Ref, r.logins)
 		if unpulled != nil {
 			err = fmt.Errorf("%w; %w", err, unpulled)
-		} else if !w.a.images.Outdated(r.Use, pulled.Image) {
+		} else if !f.a.images.Outdated(r.Use, pulled.Image) {
 			return pulled.Image, nil
 		}
 	}
 	if ctx.Err() != nil {
-		return runtime.Image{}, &waiting{"ErrImagePull", ctx.Err().Error(), 0, nil}
+		return runtime.Image{}, waitFor("ErrImagePull", ctx.Err())
 	}
 	message := fmt.Sprintf("the image %q on this peer may be older than the workload's data: %v", r.Ref, err)
-	if owner := metav1.GetControllerOf(pod); !r.hurry || owner == nil || owner.Kind == "DaemonSet" {
-		w.containerEvent(r.container, v1.EventTypeWarning, "ImageOutdated", "The pod starts, although %s", message)
+	if owner := metav1.GetControllerOf(f.pod); !r.hurry || owner == nil || owner.Kind == "DaemonSet" {
+		f.record(v1.EventTypeWarning, "ImageOutdated", "The pod starts, although %s", message)
 		return r.present, nil
 	}
 	message += ". Bring its last peer back, or load the right image with `rookery image load FILE`; " +
 		"`rookery rollout restart` accepts this one, as does creating a Job again"
-	return runtime.Image{}, w.pullFailed(r.container, r.Ref, message, w.pullRetry(r.container))
+	return runtime.Image{}, f.pullFailed(r.Ref, message, 0)
 }
 
 // fetch gets an image from its registry or another peer. If there is something to fall back on, it first asks whether
 // the registry can be reached, which Podman would try for minutes.
-func (w *worker) fetch(ctx context.Context, r request, anyPeer bool) (images.Pulled, error) {
+func (f imageFinder) fetch(ctx context.Context, r request, anyPeer bool) (images.Pulled, error) {
 	if anyPeer {
-		return w.a.images.Get(ctx, r.Ref, r.logins)
+		return f.a.images.Get(ctx, r.Ref, r.logins)
 	}
-	last, here := w.lastImage(ctx, r)
-	if !here && !r.known && !w.loaded(r) && !w.a.images.Kept(r.present.ID) {
-		return w.a.images.Pull(ctx, r.Ref, r.logins)
+	last, here := f.lastImage(ctx, r)
+	if !here && !r.known && !f.loaded(r) && !f.a.images.Kept(r.present.ID) {
+		return f.a.images.Pull(ctx, r.Ref, r.logins)
 	}
-	w.mu.Lock()
-	first := w.memory[r.container].Tries == 0 // if the short wait has led nowhere, the registry gets its time
-	w.mu.Unlock()
-	current, err := w.a.images.Current(ctx, r.Ref, r.logins, r.hurry && (here || first))
+	// If the short wait has led nowhere before, the registry gets its time.
+	current, err := f.a.images.Current(ctx, r.Ref, r.logins, r.hurry && (here || f.firstTry))
 	unreachable := errors.Is(err, runtime.ErrUnreachable)
 	// Podman may have a proxy that the daemon lacks. A new revision has the time to find that out.
-	mayBeNewer := r.known && !w.loaded(r) && !(here && strings.Contains(r.Ref, "@"))
-	if unreachable && mayBeNewer && (!r.hurry || w.a.images.Proxied(r.Ref)) {
-		if pulled, err := w.a.images.PullAnyway(ctx, r.Ref, r.logins); !errors.Is(err, runtime.ErrUnreachable) {
+	mayBeNewer := r.known && !f.loaded(r) && !(here && strings.Contains(r.Ref, "@"))
+	if unreachable && mayBeNewer && (!r.hurry || f.a.images.Proxied(r.Ref)) {
+		if pulled, err := f.a.images.PullAnyway(ctx, r.Ref, r.logins); !errors.Is(err, runtime.ErrUnreachable) {
 			return pulled, err
 		}
 	}
@@ -126,56 +123,56 @@ func (w *worker) fetch(ctx context.Context, r request, anyPeer bool) (images.Pul
 	if here && r.hurry {
 		ctx = images.Impatient(ctx)
 	}
-	if here && w.a.images.Pulled(last.ID) {
-		return w.a.images.Update(ctx, r.Ref, r.logins)
+	if here && f.a.images.Pulled(last.ID) {
+		return f.a.images.Update(ctx, r.Ref, r.logins)
 	}
-	return w.a.images.Pull(ctx, r.Ref, r.logins)
+	return f.a.images.Pull(ctx, r.Ref, r.logins)
 }
 
 // withoutRegistry is the image that a container gets after its pull failed with cause, or why there is none.
-func (w *worker) withoutRegistry(ctx context.Context, r request, cause error) (runtime.Image, error) {
+func (f imageFinder) withoutRegistry(ctx context.Context, r request, cause error) (runtime.Image, error) {
 	unreachable := errors.Is(cause, runtime.ErrUnreachable)
-	image, here := w.lastImage(ctx, r)
+	image, here := f.lastImage(ctx, r)
 	// A registry refuses the names of many loaded images, since it has never had them.
-	if w.loaded(r) && (w.a.images.Supersedes(r.Use, r.present.ID) || here && image.ID == r.present.ID || !here && !unreachable) {
-		return w.useLoaded(r, cause), nil
+	if f.loaded(r) && (f.a.images.Supersedes(r.Use, r.present.ID) || here && image.ID == r.present.ID || !here && !unreachable) {
+		return f.useLoaded(r, cause), nil
 	}
 	if !unreachable {
 		return runtime.Image{}, cause
 	}
 	if !here && !r.known {
-		return w.usePrefetched(ctx, r, cause)
+		return f.usePrefetched(ctx, r, cause)
 	}
 	if !here {
 		var err error
-		if image, err = w.a.images.TakeLast(ctx, r.Use, r.logins); err != nil {
-			return runtime.Image{}, fmt.Errorf("%w; %w. `rookery image load FILE` loads one", cause, err)
+		if image, err = f.a.images.TakeLast(ctx, r.Use, r.logins); err != nil {
+			return runtime.Image{}, fmt.Errorf("%w; %f. `rookery image load FILE` loads one", cause, err)
 		}
 	}
-	if w.loaded(r) && image.ID == r.present.ID {
-		return w.useLoaded(r, cause), nil
+	if f.loaded(r) && image.ID == r.present.ID {
+		return f.useLoaded(r, cause), nil
 	}
-	w.containerEvent(r.container, v1.EventTypeWarning, "RegistryUnreachable",
+	f.record(v1.EventTypeWarning, "RegistryUnreachable",
 		"The registry of %q cannot be reached, so the image that this workload last ran is used (%.19s): %v", r.Ref, image.ID, cause)
 	return image, nil
 }
 
-func (w *worker) useLoaded(r request, cause error) runtime.Image {
-	w.containerEvent(r.container, v1.EventTypeNormal, "Pulled", "Container image %q was loaded on this machine and is used, as it cannot be pulled: %v", r.Ref, cause)
+func (f imageFinder) useLoaded(r request, cause error) runtime.Image {
+	f.record(v1.EventTypeNormal, "Pulled", "Container image %q was loaded on this machine and is used, as it cannot be pulled: %v", r.Ref, cause)
 	return r.present
 }
 
 // usePrefetched is the image that this peer or another has fetched ahead for an update. Without one the error is cause.
-func (w *worker) usePrefetched(ctx context.Context, r request, cause error) (runtime.Image, error) {
+func (f imageFinder) usePrefetched(ctx context.Context, r request, cause error) (runtime.Image, error) {
 	image := r.present
-	if !w.a.images.Kept(image.ID) || !w.a.images.Allowed(r.Ref, image.ID, r.logins) {
-		taken, err := w.a.images.TakeKept(ctx, r.Ref, r.logins)
+	if !f.a.images.Kept(image.ID) || !f.a.images.Allowed(r.Ref, image.ID, r.logins) {
+		taken, err := f.a.images.TakeKept(ctx, r.Ref, r.logins)
 		if err != nil { // a copy that failed is logged
 			return runtime.Image{}, cause
 		}
 		image = taken.Image
 	}
-	w.containerEvent(r.container, v1.EventTypeWarning, "RegistryUnreachable",
+	f.record(v1.EventTypeWarning, "RegistryUnreachable",
 		"The registry of %q cannot be reached, so the image that was fetched ahead is used (%.19s): %v", r.Ref, image.ID, cause)
 	return image, nil
 }

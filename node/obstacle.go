@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rundigitalplatform/rookery/api/podoptions"
@@ -31,7 +32,7 @@ const (
 	maxObstacle = 1000
 )
 
-// obstacles are the last failures to set a pod up, under "", and to start each of its containers.
+// obstacles are the last failures to set a pod up, under [wholePod], and to start each of its containers.
 type obstacles map[string]podoptions.Obstacle
 
 // fail notes that a try has failed, which began then. Tries that have failed for as long as patience block.
@@ -44,22 +45,22 @@ func (all obstacles) fail(key, reason, message string, began time.Time, patience
 	}
 }
 
-// noteSetup records the result of a task that sets the pod up. Called with mu.
-func (w *worker) noteSetup(kind plan.Kind, began time.Time, err error, message string) {
+// noteSetup records the result of a task for the pod as a whole.
+func (all obstacles) noteSetup(t plan.Task, hasSandbox bool, err error, message string) {
 	reason := podoptions.FailedSandbox
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
-		delete(w.obstacles, "")
+		delete(all, wholePod)
 		return
 	case errors.As(err, new(volume.UnderWay)):
-		w.obstacles[""] = podoptions.Obstacle{Message: printable.Cut("waits for its volumes: "+err.Error(), maxObstacle), Since: began}
+		all[wholePod] = podoptions.Obstacle{Message: printable.Cut("waits for its volumes: "+err.Error(), maxObstacle), Since: t.Since}
 		return
-	case kind == plan.SetupVolumes:
+	case t.Kind == plan.SetupVolumes:
 		reason = podoptions.FailedMount
-	case kind == plan.Attach, kind == plan.RunSandbox && w.view.sandbox != nil:
+	case t.Kind == plan.Attach, t.Kind == plan.RunSandbox && hasSandbox:
 		reason = podoptions.FailedNetwork
 	}
-	w.obstacles.fail("", reason, message, began, setupPatience(err))
+	all.fail(wholePod, reason, message, t.Since, setupPatience(err))
 }
 
 // errIsolated is why a pod does not start under [Config.Isolated].
@@ -80,13 +81,6 @@ func setupPatience(err error) time.Duration {
 	return retryTime
 }
 
-// noteStart records a failed try to start a container, unless its status has that as its end. Called with mu.
-func (w *worker) noteStart(name string, began time.Time, fault *waiting) {
-	if fault.reason != plan.StartFailed || w.memory[name].Ended == nil {
-		w.obstacles.fail(name, fault.reason, fault.message, began, fault.patience())
-	}
-}
-
 // patience is 0, as Docker fails at once, unless the cause is known to pass.
 func (f *waiting) patience() time.Duration {
 	var refusal apierrors.APIStatus
@@ -99,9 +93,9 @@ func (f *waiting) patience() time.Duration {
 	return 0
 }
 
-// slowSetup is the obstacle of a task that sets the pod up, and from when it is reported; zero: none runs. Called with mu.
-func (w *worker) slowSetup() (_ podoptions.Obstacle, from time.Time) {
-	switch t := w.busy[""]; {
+// slowSetup returns the obstacle of a task that sets the pod up, and from when it is reported; zero: t is nil or no such task.
+func slowSetup(t *task) (_ podoptions.Obstacle, from time.Time) {
+	switch {
 	case t == nil:
 	case t.Kind == plan.SetupVolumes:
 		return podoptions.Obstacle{Message: "waits for its volumes", Since: t.Since}, t.Since.Add(slowVolumes)
@@ -111,25 +105,22 @@ func (w *worker) slowSetup() (_ podoptions.Obstacle, from time.Time) {
 	return podoptions.Obstacle{}, time.Time{}
 }
 
-// obstacleOf is why a container that is to run does not: the pod's, an init container's or its own. Called with mu.
-func (w *worker) obstacleOf(name string, now time.Time) podoptions.Obstacle {
-	o, found := w.obstacles[""]
-	if slow, from := w.slowSetup(); !found && !from.IsZero() && !now.Before(from) {
+// of returns why a container that is to run does not: the pod's obstacle, an init container's, or its own. podTask may be nil.
+func (all obstacles) of(pod *v1.Pod, name string, podTask *task, now time.Time) (_ podoptions.Obstacle, found bool) {
+	o, found := all[wholePod]
+	if slow, from := slowSetup(podTask); !found && !from.IsZero() && !now.Before(from) {
 		o, found = slow, true
 	}
 	if !found {
-		o, found = w.obstacles[orphanedKey]
+		o, found = all[orphanedKey]
 	}
-	for _, init := range w.pod.Spec.InitContainers {
+	for _, init := range pod.Spec.InitContainers {
 		if !found {
-			o, found = w.obstacles[init.Name]
+			o, found = all[init.Name]
 		}
 	}
 	if !found {
-		o, found = w.obstacles[name]
+		o, found = all[name]
 	}
-	if found {
-		o.Order, o.Since = w.memory[name].Order.ID, o.Since.UTC().Truncate(time.Second)
-	}
-	return o
+	return o, found
 }

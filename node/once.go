@@ -2,7 +2,7 @@ package node
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -45,12 +45,9 @@ func (a *Agent) EachOnce(each func(pod *v1.Pod, s *runtime.Sandbox, ending bool)
 	if a.cfg.Once == nil || !a.isListed() {
 		return a.cfg.Once == nil
 	}
-	for _, w := range a.allWorkers() {
-		w.mu.Lock()
-		pod, s, ending := w.pod, w.view.sandbox, w.ending
-		w.mu.Unlock()
-		if !ending.over && a.cfg.Once.Applies(pod) {
-			each(pod, s, !ending.halt.Since.IsZero())
+	for _, snap := range a.snapshots() {
+		if !snap.ending.over && a.cfg.Once.Applies(snap.pod) {
+			each(snap.pod, snap.sandbox, snap.ending.begun())
 		}
 	}
 	return !a.isClosed()
@@ -65,75 +62,75 @@ func (a *Agent) OnceChanged() {
 	if a.cfg.Once == nil {
 		return
 	}
-	for _, w := range a.allWorkers() {
-		if a.cfg.Once.Applies(w.spec()) {
+	for w, snap := range a.snapshots() {
+		if a.cfg.Once.Applies(snap.pod) {
 			w.kick()
 		}
 	}
 }
 
-// fenced tells whether nothing may be started for the pod now, because it might run elsewhere too.
-// Called with mu.
-func (w *worker) fenced() bool {
-	once := w.a.cfg.Once
-	if w.a.cfg.paused(w.pod, time.Now()) { // Podman would hang on it; one that has to end is released first
-		w.tellOnce("paused", v1.EventTypeWarning, "Fenced", "This peer is cut off from the others: "+
+// fenced reports whether nothing may be started for the pod now, because it might also run elsewhere.
+func (s *podState) fenced() bool {
+	once := s.a.cfg.Once
+	if s.a.cfg.paused(s.pod, time.Now()) { // Podman would hang on it. A pod that has to end is released first
+		s.warnOnce("paused", "Fenced", "This peer is cut off from the others: "+
 			"the pod is paused, and goes on unless it is replaced meanwhile")
-		once.Wanted()
+		s.afterPublish(once.Wanted)
 		return true
 	}
-	delete(w.reports.events, "paused")
-	if once == nil || !w.ending.halt.Since.IsZero() || !once.Applies(w.pod) {
+	delete(s.notices, "paused")
+	if once == nil || s.ending.begun() || !once.Applies(s.pod) {
 		return false
 	}
 	turn, held := once.Held()
 	switch {
 	case !held:
-		if w.view.sandbox != nil && w.admission.turn != 0 {
-			w.tellOnce("fenced", v1.EventTypeWarning, "Fenced", "This peer was cut off from the others, or cannot do its work: "+
+		if s.view.sandbox != nil && s.admission.turn != 0 {
+			s.warnOnce("fenced", "Fenced", "This peer was cut off from the others, or cannot do its work: "+
 				"the pod is stopped here, so that it does not run twice")
 		}
-	case w.admission.turn != turn:
-		if w.busy[""] == nil {
-			w.launchWhole(task{Task: plan.Task{Kind: confirm}}, "FailedSync", "Failed to confirm that the pod is still "+
-				"assigned to this peer: %v",
-				func(ctx context.Context) error { return w.confirm(ctx, turn) })
+	case s.admission.turn != turn:
+		if s.tasks[wholePod] == nil {
+			s.launchForPod(plan.Task{Kind: confirm}, "FailedSync", "Failed to confirm that the pod is still assigned to this peer: %v",
+				func(t sandboxTask) { t.confirm(turn) })
 		}
 		return true
-	case w.view.sandbox == nil || once.Covers(w.view.sandbox):
+	case s.view.sandbox == nil || once.Covers(s.view.sandbox):
 		return false
 	}
-	once.Wanted()
+	s.afterPublish(once.Wanted)
 	return true
 }
 
-// leaseLost tells whether the pod needs a lease, and has not had one since it was last confirmed. Called with mu.
-func (w *worker) leaseLost() bool {
-	if w.a.cfg.Once == nil || !w.a.cfg.Once.Applies(w.pod) {
+// leaseLost reports whether the pod needs a lease, and has been without one since it was last confirmed.
+func (s *podState) leaseLost() bool {
+	once := s.a.cfg.Once
+	if once == nil || !once.Applies(s.pod) {
 		return false
 	}
-	turn, held := w.a.cfg.Once.Held()
-	return !held || turn != w.admission.turn
+	turn, held := once.Held()
+	return !held || turn != s.admission.turn
 }
 
-// confirm asks the API, which by now has all that was decided while this peer was cut off.
-func (w *worker) confirm(ctx context.Context, turn int) error {
+// confirm allows the pod to run during that turn of the lease, if it is still this peer's.
+func (t sandboxTask) confirm(turn int) {
+	s := t.state
+	t.try(s.podContext.checkAssigned, t.then(func() {
+		s.admission.turn = turn
+		s.files.ready = false // its volumes may have failed over meanwhile
+		delete(s.notices, "fenced")
+	}))
+}
+
+// checkAssigned asks the API, which by now has all that was decided while this peer was cut off.
+func (p podContext) checkAssigned(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	pod := w.spec()
 	now, err := allowed(ctx, func() (*v1.Pod, error) {
-		return w.a.cfg.Client.CoreV1().Pods(pod.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
+		return p.a.cfg.Client.CoreV1().Pods(p.pod.Namespace).Get(ctx, p.pod.Name, metav1.GetOptions{})
 	})
-	if err != nil {
-		return err
+	if err == nil && (now.UID != p.pod.UID || now.DeletionTimestamp != nil) {
+		return errors.New("it was replaced") // the informer is about to say so
 	}
-	if now.UID != pod.UID || now.DeletionTimestamp != nil {
-		return fmt.Errorf("it was replaced") // the news is on its way
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.admission.turn = turn
-	w.files.ready = false // its volumes may have gone on elsewhere meanwhile
-	delete(w.reports.events, "fenced")
-	return nil
+	return err
 }

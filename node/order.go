@@ -10,6 +10,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/plan"
+	"github.com/rundigitalplatform/rookery/runtime"
 )
 
 // StartOrder holds back a pod that starts again where it ran, as after a reboot or by an order, and so passes no scheduling gate.
@@ -23,51 +24,61 @@ type StartOrder interface {
 // startHold is the wait of one sandbox for [StartOrder].
 type startHold struct {
 	sandbox string // its ID
-	orders  string // see [worker.orderedStarts]
+	orders  string // see [memories.orderedStarts]
 	waits   string // for what; empty: the wait is over
 	cancel  context.CancelFunc
 }
 
-// holdStart begins the wait for the dependencies of a pod that has got a new sandbox or an order to start, or
-// ends it. Called with mu.
-func (w *worker) holdStart() {
-	s := w.view.sandbox
-	wanted := s != nil && s.Running && w.ending.halt.Since.IsZero()
-	orders := w.orderedStarts()
-	if w.hold != nil && (!wanted || w.hold.sandbox != s.ID || w.hold.orders != orders) {
-		w.hold.cancel()
-		w.hold = nil
+// waitsFor returns [plan.Input.Held]. h may be nil.
+func (h *startHold) waitsFor() string {
+	if h == nil {
+		return ""
 	}
-	if w.hold != nil || !wanted || w.a.cfg.StartOrder == nil || orders == "" && !w.startsAgain() {
+	return h.waits
+}
+
+// holdStart begins or ends the wait for the dependencies of a pod that has a new sandbox, or an order to start.
+func (s *podState) holdStart() {
+	sandbox, wanted, orders := s.view.sandbox, s.view.running() && !s.ending.begun(), s.memory.orderedStarts(s.pod)
+	if s.hold != nil && (!wanted || s.hold.sandbox != sandbox.ID || s.hold.orders != orders) {
+		s.hold.cancel()
+		s.hold = nil
+	}
+	if s.hold != nil || !wanted || s.a.cfg.StartOrder == nil || orders == "" && !s.memory.startsAgain(sandbox) {
 		return
 	}
-	ctx, cancel := context.WithCancel(w.ctx)
-	hold, pod := &startHold{sandbox: s.ID, orders: orders, waits: "waits for its dependencies", cancel: cancel}, w.pod
-	w.hold = hold
-	tell := func(waits string) {
-		w.mu.Lock()
-		hold.waits = waits
-		w.mu.Unlock()
-		w.kick()
-	}
-	w.a.spawn(func() {
-		without := w.a.cfg.StartOrder.Await(ctx, pod, w.a.ownStatus, tell)
-		if ctx.Err() != nil {
-			return
-		}
-		for _, missing := range without {
-			w.a.events.Eventf(pod, v1.EventTypeWarning, "DependencyMissing", "The pod starts without %s", missing)
-		}
-		tell("")
+	ctx, cancel := context.WithCancel(s.w.ctx)
+	hold := &startHold{sandbox: sandbox.ID, orders: orders, waits: "waits for its dependencies", cancel: cancel}
+	s.hold = hold
+	w, p := s.w, s.podContext
+	w.spawn(func() {
+		p.awaitDependencies(ctx, func(waits string) {
+			w.send(func(s *podState) {
+				hold.waits = waits
+				s.requestStep()
+			})
+		})
 	})
 }
 
-// startsAgain tells whether a pod with dependencies on other pods has run on this peer, but no container with
-// dependencies has started in its present sandbox. Called with mu.
-func (w *worker) startsAgain() bool {
+// awaitDependencies blocks until the pod may start or ctx ends. It passes on what the pod waits for, and at last "".
+func (p podContext) awaitDependencies(ctx context.Context, waits func(string)) {
+	without := p.a.cfg.StartOrder.Await(ctx, p.pod, p.a.ownStatus, waits)
+	if ctx.Err() != nil {
+		return
+	}
+	for _, missing := range without {
+		p.event(v1.EventTypeWarning, "DependencyMissing", "The pod starts without %s", missing)
+	}
+	waits("")
+}
+
+// startsAgain reports whether a pod with dependencies on other pods has run on this peer, but no container with
+// dependencies has started in its present sandbox.
+func (all memories) startsAgain(sandbox *runtime.Sandbox) bool {
 	ran, depends := false, false
-	for name, m := range w.memory {
-		if len(m.Options.DependsOn) > 0 && plan.Newest(w.view.sandbox, name) != nil {
+	for name, m := range all {
+		if len(m.Options.DependsOn) > 0 && plan.Newest(sandbox, name) != nil {
 			return false
 		}
 		ran = ran || m.Attempt >= 0 && m.Fate != plan.Stays && !m.OwesStart() && !m.Renewed && len(m.Options.DependsOn) > 0
@@ -80,22 +91,14 @@ func dependsOnOtherPods(m *plan.Memory) bool {
 	return slices.ContainsFunc(m.Options.DependsOn, func(d podoptions.Dependency) bool { return d.Kind != "" })
 }
 
-// orderedStarts joins the IDs of the orders that wait for other pods. Called with mu.
-func (w *worker) orderedStarts() (ids string) {
-	for _, c := range w.pod.Spec.Containers {
-		if m := w.memory[c.Name]; m.AwaitsDependencies() && dependsOnOtherPods(m) {
+// orderedStarts joins the IDs of the orders that wait for other pods.
+func (all memories) orderedStarts(pod *v1.Pod) (ids string) {
+	for _, c := range pod.Spec.Containers {
+		if m := all[c.Name]; m.AwaitsDependencies() && dependsOnOtherPods(m) {
 			ids += m.Order.ID
 		}
 	}
 	return ids
-}
-
-// heldFor is [plan.Input.Held]. Called with mu.
-func (w *worker) heldFor() string {
-	if w.hold == nil {
-		return ""
-	}
-	return w.hold.waits
 }
 
 // ownStatus returns the status that this daemon last computed for a pod, or nil. The caller must not change it.
@@ -104,9 +107,7 @@ func (a *Agent) ownStatus(uid types.UID) *v1.PodStatus {
 	if w == nil {
 		return nil
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.reports.status
+	return w.snapshot().status
 }
 
 // Reported tells whether the API has a status from this daemon for each pod of this peer. Until then it may have

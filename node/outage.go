@@ -37,26 +37,25 @@ func (a *Agent) tellNeighbours(pod *v1.Pod) {
 	if !tookOver(pod) {
 		return
 	}
-	for _, w := range a.allWorkers() {
-		if w.spec().Namespace == pod.Namespace {
+	for w, snap := range a.snapshots() {
+		if snap.pod.Namespace == pod.Namespace {
 			w.kick()
 		}
 	}
 }
 
-// resumeAfterOutage takes the containers for interrupted that have failed for good while another pod of their namespace
-// was missing, once that is back. Called with mu.
-func (w *worker) resumeAfterOutage() {
-	for name, m := range w.memory {
+// resumeAfterOutage restarts the containers that failed for good while another pod of their namespace was missing, once that
+// pod is back.
+func (all memories) resumeAfterOutage(p podContext) {
+	for name, m := range all {
 		// An end without a container was in the pod that this one replaces.
-		if m.Fate != plan.Stays || m.Halted() || !m.Signalled.IsZero() || m.Ended == nil || m.Ended.ExitCode == 0 || m.Ended.ContainerID == "" ||
-			!w.ending.halt.Since.IsZero() {
+		if m.Fate != plan.Stays || m.Halted() || !m.Signalled.IsZero() || m.Ended == nil || m.Ended.ExitCode == 0 || m.Ended.ContainerID == "" {
 			continue
 		}
-		neighbours, _ := w.a.api.pods.Pods(w.pod.Namespace).List(labels.Everything()) // a cache does not fail
+		neighbours, _ := p.a.api.pods.Pods(p.pod.Namespace).List(labels.Everything()) // a cache does not fail
 		for _, other := range neighbours {
-			if other.UID != w.uid && missedAt(other, m.Ended.FinishedAt.Time) {
-				w.a.events.Eventf(w.pod, v1.EventTypeNormal, "Resumed",
+			if other.UID != p.pod.UID && missedAt(other, m.Ended.FinishedAt.Time) {
+				p.event(v1.EventTypeNormal, "Resumed",
 					"Container %s starts again: it failed while pod %s was taking over from another", name, other.Name)
 				m.Resume()
 				break

@@ -113,44 +113,13 @@ func (a *Agent) devicesChanged() {
 	a.node.kick()
 	a.plugins.watch.loop.Changed(0)
 	for _, w := range a.allWorkers() {
-		w.mu.Lock()
-		waiting := w.awaitingDevices()
-		for _, name := range waiting {
-			w.memory[name].Retry = time.Time{}
-		}
-		w.mu.Unlock()
-		if len(waiting) > 0 {
-			w.kick()
-		}
+		w.send(func(s *podState) {
+			for _, name := range s.memory.awaitingDevices() {
+				s.memory[name].Retry = time.Time{}
+				s.requestStep()
+			}
+		})
 	}
-}
-
-// awaitingDevices are the containers that do. Called with mu.
-func (w *worker) awaitingDevices() (names []string) {
-	for name, m := range w.memory {
-		if m.Waiting != nil && m.Waiting.Reason == waitingForDevice {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-// deviceWait turns the outcome of a step with plugins into the container's state; nil: it need not wait.
-func (w *worker) deviceWait(ctx context.Context, container string, err error) *waiting {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if err == nil {
-		if slices.Contains(w.awaitingDevices(), container) {
-			w.memory[container].Waiting = nil
-			delete(w.obstacles, container)
-		}
-		return nil
-	}
-	if ctx.Err() == nil {
-		w.a.plugins.watch.loop.Within(checkNode)
-		w.tellOnce(waitingForDevice+container, v1.EventTypeWarning, waitingForDevice, "Container %s waits: %v", container, err)
-	}
-	return &waiting{waitingForDevice, err.Error(), retryConfig, err}
 }
 
 // DeviceFaults calls report for each device plugin or DRA driver that does not work, and each pod that has lost a device.

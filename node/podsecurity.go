@@ -4,34 +4,30 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	v1 "k8s.io/api/core/v1"
-
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
 // checkOptions says why nothing may be created from this version of the pod: its options are invalid, or its namespace's
 // Pod Security level forbids them. The API checks that too, but not that of a peer which does not know the options.
 // Options that have passed once stay allowed, as a pod does whose namespace gets a stricter level.
-func (w *worker) checkOptions(pod *v1.Pod) error {
+func (a *admission) checkOptions(p podContext) error {
+	pod, options := p.pod, p.options
 	text, has := pod.Annotations[podoptions.Annotation]
 	if !has {
 		return nil
 	}
 	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(text)))
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.admission.options == digest {
+	if a.options == digest {
 		return nil
 	}
-	options, err := podoptions.Of(pod.Annotations)
-	if err != nil {
-		return err
+	if p.optionsErr != nil {
+		return p.optionsErr
 	}
 	if errs := options.Validate(nil, &pod.Spec); len(errs) > 0 {
 		return fmt.Errorf("annotation %s: %w", podoptions.Annotation, errs.ToAggregate())
 	}
 	if len(options.BeyondBaseline()) > 0 {
-		namespace, err := w.a.api.namespaces.Get(pod.Namespace)
+		namespace, err := p.a.api.namespaces.Get(pod.Namespace)
 		if err != nil {
 			return fmt.Errorf("read the Pod Security level: %w", err)
 		}
@@ -42,6 +38,6 @@ func (w *worker) checkOptions(pod *v1.Pod) error {
 			return fmt.Errorf("the pod violates %w", err)
 		}
 	}
-	w.admission.options = digest
+	a.options = digest
 	return nil
 }

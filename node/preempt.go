@@ -9,7 +9,6 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	resourcehelper "k8s.io/component-helpers/resource"
 	corev1helpers "k8s.io/component-helpers/scheduling/corev1"
 	v1qos "k8s.io/kubernetes/pkg/apis/core/v1/helper/qos"
@@ -17,9 +16,6 @@ import (
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/plan"
 )
-
-// preempting is kubelet's reason of a pod that a critical one takes the room of.
-const preempting = "Preempting"
 
 // retryAdmission is how often room is looked for that preempted pods are about to give back.
 const retryAdmission = 200 * time.Millisecond
@@ -114,26 +110,20 @@ func (a *Agent) preempt(pod *v1.Pod, no rejection) bool {
 	victims := a.ledger.victims(pod, a.node.allocatable())
 	for _, victim := range victims {
 		if w := a.worker(victim.UID); w != nil {
-			a.spawn(w.preempted) // it has a lock of its own
+			w.send((*podState).preempted)
 		}
 	}
 	return len(victims) > 0
 }
 
-// preempted ends the pod for a critical one, unless it ends already.
-func (w *worker) preempted() {
-	w.mu.Lock()
-	if !w.ending.halt.Since.IsZero() || w.steps.closed {
-		w.mu.Unlock()
+// preempted ends the pod to make room for a critical one, unless it is already ending.
+func (s *podState) preempted() {
+	const message = "Preempted in order to admit critical pod"
+	if s.ending.begun() || s.w.closed() {
 		return
 	}
-	pod, grace := w.pod, plan.PodGrace(w.pod)
-	w.giveUp(preempting, "Preempted in order to admit critical pod", grace, &v1.PodCondition{
-		Type: v1.DisruptionTarget, Status: v1.ConditionTrue, LastTransitionTime: metav1.Now(), Reason: v1.PodReasonTerminationByKubelet,
-		Message: "Pod was preempted by Kubelet to accommodate a critical pod.",
-	})
-	w.mu.Unlock()
-	w.a.events.Event(pod, v1.EventTypeWarning, preempting, "Preempted in order to admit critical pod")
-	w.a.log.Warn("pod is preempted by a critical one", "pod", w.name())
-	w.kick()
+	s.ending.giveUp(preempting, message, plan.PodGrace(s.pod), disruptedNow("Pod was preempted by Kubelet to accommodate a critical pod."))
+	s.event(v1.EventTypeWarning, preempting, message)
+	s.warn("pod is preempted by a critical one")
+	s.requestStep()
 }

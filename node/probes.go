@@ -15,80 +15,94 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// syncProbes has each running container probed, and no other. Called with mu.
-func (w *worker) syncProbes() {
-	for _, c := range spec.Containers(w.pod) {
-		actual := plan.Newest(w.view.sandbox, c.Name)
-		have := w.probes[c.Name]
+// probes are those of the running containers, by container name.
+type probes map[string]probed
+
+// probed are the probes of one attempt.
+type probed struct {
+	id  string
+	set *probe.Set
+}
+
+// of returns the probes of an attempt, or nil.
+func (all probes) of(name, id string) *probe.Set {
+	if p := all[name]; p.id == id {
+		return p.set
+	}
+	return nil
+}
+
+// syncProbes has each running container probed, and no other.
+func (s *podState) syncProbes() {
+	for _, c := range spec.Containers(s.pod) {
+		actual := plan.Newest(s.view.sandbox, c.Name)
 		running := actual != nil && actual.State == runtime.Running
-		if have != nil && (!running || have.id != actual.ID) {
-			have.set.Cancel()
-			delete(w.probes, c.Name)
-			have = nil
+		if p, has := s.probes[c.Name]; has && running && p.id == actual.ID {
+			if s.ending.begun() {
+				p.set.OnlyReadiness()
+			}
+			continue
+		} else if has {
+			p.set.Cancel()
+			delete(s.probes, c.Name)
 		}
-		if have != nil && !w.ending.halt.Since.IsZero() {
-			have.set.OnlyReadiness()
-		}
-		plainInit := fieldPath(w.pod, c.Name) != "spec.containers{"+c.Name+"}" && !spec.IsSidecar(c)
-		starting := w.busy[c.Name] != nil && w.busy[c.Name].Kind == plan.Start
-		if have != nil || !running || plainInit || starting || !w.ending.halt.Since.IsZero() && !w.ending.halt.Remove {
+		plainInit := fieldPath(s.pod, c.Name) != "spec.containers{"+c.Name+"}" && !spec.IsSidecar(c)
+		if !running || plainInit || s.tasks.kind(c.Name) == plan.Start || s.ending.begun() && !s.ending.halt.Remove {
 			continue
 		}
-		if !w.pod.Spec.HostNetwork && len(w.setup.podIPs) == 0 {
-			continue // attached in a moment
+		if !s.pod.Spec.HostNetwork && len(s.setup.podIPs) == 0 {
+			continue // it is attached in a moment
 		}
-		if w.ending.halt.Remove { // by a daemon that has just begun: it may still have visitors
+		if s.ending.halt.Remove { // a new daemon has found a deleted pod, which may still have clients
 			c = c.DeepCopy()
 			c.StartupProbe, c.LivenessProbe = nil, nil
 		}
-		w.probes[c.Name] = &watched{id: actual.ID, set: w.newProbes(c, actual)}
+		s.probes[c.Name] = probed{actual.ID, s.startProbes(c, actual)}
 	}
 }
 
-// newProbes starts probing. Called with mu.
-func (w *worker) newProbes(c *v1.Container, actual *runtime.Container) *probe.Set {
-	id, podIP := actual.ID, ""
-	if len(w.setup.podIPs) > 0 {
-		podIP = w.setup.podIPs[0]
-	}
-	old := oldStatus(w.pod, c.Name)
-	exec := func(ctx context.Context, command []string, timeout time.Duration) (int, []byte, error) {
-		return w.exec(ctx, id, command, timeout)
+// startProbes starts to probe an attempt. The callbacks run on the probes' goroutines.
+func (s *podState) startProbes(c *v1.Container, actual *runtime.Container) *probe.Set {
+	w, id, h := s.w, actual.ID, s.hooks(c, actual.ID)
+	old := s.adoptedStatus(c.Name, id)
+	warn := func(reason, format string, args ...any) {
+		w.snapshot().containerEvent(c.Name, v1.EventTypeWarning, reason, format, args...)
 	}
 	return probe.New(w.ctx, probe.Config{
 		Container: c,
 		StartedAt: actual.Started,
-		Checked:   w.checked(c.Name, actual, exec),
+		Checked:   s.healthcheck(c.Name, actual, h.exec),
 		// A daemon that was restarted must not take traffic away from pods that never stopped.
-		AlreadyReady: !w.container(id).ours && old != nil && old.Ready && old.ContainerID == "podman://"+id,
+		AlreadyReady: old != nil && old.Ready,
 		Once: func(ctx context.Context, p *v1.Probe) (bool, string, error) {
-			return w.a.prober.Once(ctx, c, podIP, p, exec)
+			return h.a.prober.Once(ctx, c, h.podIP, p, h.exec)
 		},
-		Paused: func(since time.Time) bool {
-			return w.a.cfg.paused(w.spec(), since) || w.pausedByUser(c.Name, id, since)
-		},
+		Paused:  func(since time.Time) bool { return w.snapshot().pausedSince(c.Name, id, since) },
 		Changed: w.kick,
-		Warned: func(kind probe.Kind, message string) {
-			w.containerEvent(c.Name, v1.EventTypeWarning, "ProbeWarning", "%s probe warning: %s", kind, message)
-		},
-		Missed: func(kind probe.Kind, message string) {
-			w.containerEvent(c.Name, v1.EventTypeWarning, "Unhealthy", "%s probe failed: %s", kind, message)
-		},
+		Warned:  func(kind probe.Kind, message string) { warn("ProbeWarning", "%s probe warning: %s", kind, message) },
+		Missed:  func(kind probe.Kind, message string) { warn("Unhealthy", "%s probe failed: %s", kind, message) },
 		Unknown: func(kind probe.Kind, err error) {
-			w.containerEvent(c.Name, v1.EventTypeWarning, "Unhealthy", "%s probe errored and resulted in unknown state: %s", kind, err)
+			warn("Unhealthy", "%s probe errored and resulted in unknown state: %s", kind, err)
 		},
 	})
 }
 
-// health is what plan hears of the probes. Called with mu.
-func (w *worker) health() map[string]plan.Health {
+// pausedSince reports whether fencing or a user has paused a container, now or after that time.
+func (s *snapshot) pausedSince(name, id string, since time.Time) bool {
+	actual := s.newest(name)
+	return s.a.cfg.paused(s.pod, since) ||
+		s.containers[name].pausing || actual != nil && actual.Paused || s.attempts[id].thawed.After(since)
+}
+
+// health returns the probes' verdicts as package plan needs them.
+func (all probes) health(pod *v1.Pod, memory memories, attempts attempts) map[string]plan.Health {
 	out := map[string]plan.Health{}
-	for name, p := range w.probes {
+	for name, p := range all {
 		v := p.set.Verdict()
-		h := plan.Health{Started: v.Started, Unhealthy: w.container(p.id).unhealthy}
-		h.CheckFailed = v.Health.State == podoptions.Unhealthy || w.memory[name].PostStart.Err() != nil
+		h := plan.Health{Started: v.Started, Unhealthy: attempts.of(p.id).unhealthy}
+		h.CheckFailed = v.Health.State == podoptions.Unhealthy || memory[name].PostStart.Err() != nil
 		h.Ready = v.Started && v.Ready && !h.CheckFailed
-		if c := spec.Find(w.pod, name); c != nil && v.Failed != "" {
+		if c := spec.Find(pod, name); c != nil && v.Failed != "" {
 			failed := c.LivenessProbe
 			if v.Failed == probe.Startup {
 				failed = c.StartupProbe
@@ -98,7 +112,7 @@ func (w *worker) health() map[string]plan.Health {
 				h.Grace = failed.TerminationGracePeriodSeconds
 			}
 		}
-		h.Grace = cmp.Or(w.container(p.id).starved, h.Grace)
+		h.Grace = cmp.Or(attempts.of(p.id).starved, h.Grace)
 		out[name] = h
 	}
 	return out

@@ -91,20 +91,20 @@ func (r *relief) tellOnce(reason string, t eviction.Threshold, format string, ar
 // candidates measures the running pods.
 func (r *relief) candidates(ctx context.Context, t eviction.Threshold) (all []eviction.Candidate) {
 	hung := false
-	for _, w := range r.a.allWorkers() {
-		pod, active := w.active()
-		if !active {
+	for w, snap := range r.a.snapshots() {
+		if !snap.active() {
 			continue
 		}
+		pod := snap.pod
 		keeps := func(c v1.Container) bool { return r.a.layers.Keeps(pod, c.Name) }
 		c := eviction.Candidate{Pod: pod, KeepsFiles: slices.ContainsFunc(pod.Spec.Containers, keeps)}
 		if !hung { // else it would take as long
-			u, err := w.usage(ctx, t.OnDisk())
+			u, err := snap.meter().usage(ctx, t.OnDisk())
 			hung = errors.Is(err, context.DeadlineExceeded)
 			if err == nil {
 				c.Usage = &u
 			} else if !errors.Is(err, runtime.ErrNotFound) && ctx.Err() == nil {
-				r.a.log.Warn("read usage of pod", "pod", w.name(), "err", err)
+				r.a.log.Warn("read usage of pod", "pod", w.name, "err", err)
 			}
 		}
 		all = append(all, c)
@@ -126,25 +126,21 @@ func (r *relief) stop(ctx context.Context, t eviction.Threshold, seen eviction.O
 	if !t.OnDisk() {
 		id, err := w.restartLargest(ctx, t, message, grace)
 		if err != nil {
-			r.a.log.Warn("read usage of pod", "pod", w.name(), "err", err)
+			r.a.log.Warn("read usage of pod", "pod", w.name, "err", err)
 			return false
 		}
 		if id != "" {
-			r.a.log.Warn("container is restarted", "pod", w.name(), "reason", message)
-			r.await(ctx, w, func() bool { return !w.runs(id) })
+			r.a.log.Warn("container is restarted", "pod", w.name, "reason", message)
+			r.await(ctx, w, func() bool { return !runs(w.snapshot().sandbox, id) })
 			if r.relapses(c.Pod.UID) {
 				r.moveOne(ctx, t, []eviction.Candidate{c})
 			}
 			return true
 		}
 	}
-	condition := v1.PodCondition{
-		Type: v1.DisruptionTarget, Status: v1.ConditionTrue, Reason: v1.PodReasonTerminationByKubelet, Message: message,
-	}
-	if !w.evict(message, grace, &condition, notes) {
+	if !w.evict(message, grace, disruptedNow(message), notes) {
 		return false
 	}
-	r.a.log.Warn("pod is evicted", "pod", w.name(), "reason", message)
 	r.await(ctx, w, w.discarded)
 	return true
 }
@@ -165,7 +161,7 @@ func (r *relief) relapses(uid types.UID) bool {
 func (r *relief) await(ctx context.Context, w *worker, gone func() bool) {
 	for deadline := time.Now().Add(podCleanup); !gone() && ctx.Err() == nil; backoff.Sleep(ctx, podCleanupPoll) {
 		if time.Now().After(deadline) {
-			r.a.log.Warn("a pod takes long to stop", "pod", w.name())
+			r.a.log.Warn("a pod takes long to stop", "pod", w.name)
 			return
 		}
 	}
@@ -186,7 +182,7 @@ func (r *relief) moveOne(ctx context.Context, t eviction.Threshold, pods []evict
 	defer cancel()
 	for _, c := range pods {
 		w := r.a.worker(c.Pod.UID)
-		if w == nil || w.cameUnderPressure() || c.KeepsFiles || localfiles.Volume(c.Pod) != "" || ctx.Err() != nil {
+		if w == nil || w.snapshot().underPressure || c.KeepsFiles || localfiles.Volume(c.Pod) != "" || ctx.Err() != nil {
 			continue
 		}
 		to, err := r.a.refuge(ctx, c.Pod)
@@ -194,7 +190,7 @@ func (r *relief) moveOne(ctx context.Context, t eviction.Threshold, pods []evict
 			err = r.a.requestEviction(ctx, c.Pod)
 		}
 		if err != nil {
-			r.a.log.Warn("move a pod from a peer under pressure", "pod", w.name(), "err", err)
+			r.a.log.Warn("move a pod from a peer under pressure", "pod", w.name, "err", err)
 		} else if to != "" {
 			r.a.events.Eventf(c.Pod, v1.EventTypeWarning, evicted, "The node was low on resource: %s, and %s has room", t.Resource(), to)
 			r.moving = w

@@ -15,139 +15,126 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// resize changes a running container's resources in place.
-func (w *worker) resize(ctx context.Context, action plan.Action) {
-	pod := w.spec()
-	c := spec.Find(pod, action.Container)
+// resizeContainer changes a running container's resources in place.
+func resizeContainer(t *task, action plan.Action) {
+	s := t.state
+	c := spec.Find(s.pod, action.Container)
 	if c == nil {
 		return
 	}
+	calls, want := s.sandboxCalls(), spec.Resources(s.pod, c)
+	t.try(func(ctx context.Context) error { return calls.resizeContainer(ctx, action.ID, want) }, func(err error) {
+		m := s.memory[c.Name]
+		if err == nil {
+			s.containerEvent(c.Name, v1.EventTypeNormal, "ResizeCompleted", "Container resized")
+			m.Resizing, m.Wanted, m.Retry = "", nil, time.Time{}
+			m.RunsWith(c, &want)
+			return
+		}
+		if !t.canceled() {
+			s.containerEvent(c.Name, v1.EventTypeWarning, "ResizeError", "Error resizing container: %v", err)
+		}
+		m.Resizing, m.Wanted, m.Retry = err.Error(), &want, time.Now().Add(retryConfig)
+	})
+}
+
+// resizeContainer refuses a memory limit below what the container uses, which would kill it. The container may free memory
+// before the next try.
+func (c sandboxCalls) resizeContainer(ctx context.Context, id string, want runtime.Resources) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	want := spec.Resources(pod, c)
-	err := w.spare(ctx, action.ID, want.MemoryLimit)
-	if err == nil {
-		err = w.a.cfg.Runtime.UpdateContainer(ctx, action.ID, want)
+	if limit := want.MemoryLimit; limit != 0 && c.sandbox != nil && !c.a.cfg.Host.Unenforced.Memory {
+		used, err := c.a.cfg.Runtime.Usage(ctx, *c.sandbox)
+		if err != nil {
+			return err
+		}
+		if have := used[id].Memory; have >= limit {
+			return fmt.Errorf("attempting to set memory limit (%d) below current usage (%d)", limit, have)
+		}
 	}
-	if err != nil && ctx.Err() == nil {
-		w.containerEvent(c.Name, v1.EventTypeWarning, "ResizeError", "Error resizing container: %v", err)
-	} else if err == nil {
-		w.containerEvent(c.Name, v1.EventTypeNormal, "ResizeCompleted", "Container resized")
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	m := w.memory[c.Name]
-	if err != nil {
-		m.Resizing, m.Wanted, m.Retry = err.Error(), &want, time.Now().Add(retryConfig)
-		return
-	}
-	m.Resizing, m.Wanted, m.Retry = "", nil, time.Time{}
-	m.RunsWith(c, &want)
+	return c.a.cfg.Runtime.UpdateContainer(ctx, id, want)
 }
 
 // resizeSandbox is a task that changes the resources of the pod as a whole.
 const resizeSandbox plan.Kind = "resize sandbox"
 
-// boundSandbox brings the sandbox's resources to what the pod names: after a resize, or
-// where a former daemon did not remember them. It returns when to be called again; zero:
-// never for that. Called with mu.
-func (w *worker) boundSandbox(now time.Time) time.Time {
-	want := spec.PodResources(w.pod)
-	if !w.ending.halt.Since.IsZero() || w.view.sandbox == nil || !w.view.sandbox.Running || w.busy[""] != nil || w.setup.bounds != nil && *w.setup.bounds == want || w.admission.room.reason != "" {
+// resizeSandbox gives the sandbox the resources that the pod names, after a resize or if the state file is lost. It returns
+// when to call it again; zero: at the next change.
+func (s *podState) resizeSandbox(now time.Time) time.Time {
+	want := spec.PodResources(s.pod)
+	sized := s.setup.bounds != nil && *s.setup.bounds == want
+	if sized || s.ending.begun() || !s.view.running() || s.tasks[wholePod] != nil || s.admission.room.reason != "" {
 		return time.Time{}
 	}
-	if now.Before(w.setup.retryAt) {
-		return w.setup.retryAt
+	if now.Before(s.setup.retryAt) {
+		return s.setup.retryAt
 	}
-	sandbox := *w.view.sandbox
-	w.launchWhole(task{Task: plan.Task{Kind: resizeSandbox}}, "ResizeError", "Error resizing pod: %v", func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		err := w.a.cfg.Runtime.UpdateSandbox(ctx, sandbox, want)
-		if err != nil && (errors.Is(err, runtime.ErrNotFound) || want.CPUQuota == 0 && want.MemoryLimit == 0) && ctx.Err() == nil {
-			// It has ended, or it can only not be weighed: no reason to bother it.
-			w.a.log.Warn("weigh pod", "pod", w.name(), "err", err)
-			err = nil
-		}
-		if err == nil {
-			w.mu.Lock()
-			w.setup.bounds = &want
-			w.mu.Unlock()
-		}
-		return err
+	calls := s.sandboxCalls()
+	s.launchForPod(plan.Task{Kind: resizeSandbox}, "ResizeError", "Error resizing pod: %v", func(t sandboxTask) {
+		t.try(func(ctx context.Context) error { return calls.resize(ctx, want) }, t.then(func() { s.setup.bounds = &want }))
 	})
 	return time.Time{}
 }
 
-// spare keeps a container from being killed by a limit below what it uses: it may
-// give some back, and is looked at again.
-func (w *worker) spare(ctx context.Context, id string, limit int64) error {
-	w.mu.Lock()
-	sandbox := w.view.sandbox
-	w.mu.Unlock()
-	if limit == 0 || sandbox == nil || w.a.cfg.Host.Unenforced.Memory {
+// resize changes the sandbox's resources. It only logs a failure if the sandbox is gone, or has a weight and no limit.
+func (c sandboxCalls) resize(ctx context.Context, want runtime.Resources) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	err := c.a.cfg.Runtime.UpdateSandbox(ctx, *c.sandbox, want)
+	if err != nil && (errors.Is(err, runtime.ErrNotFound) || want.CPUQuota == 0 && want.MemoryLimit == 0) && ctx.Err() == nil {
+		c.warn("weigh pod", "err", err)
 		return nil
 	}
-	used, err := w.a.cfg.Runtime.Usage(ctx, *sandbox)
-	if err != nil {
-		return err
-	}
-	if have := used[id].Memory; have >= limit {
-		return fmt.Errorf("attempting to set memory limit (%d) below current usage (%d)", limit, have)
-	}
-	return nil
+	return err
 }
 
 // room is why a pod's new resources do not fit, in kubelet's words; empty if they do.
 type room struct{ reason, message string }
 
-// book notes what the pod asks for now, if it runs with that or it fits beside the others.
-// Called with mu, once in a step.
-func (w *worker) book() {
-	w.admission.room = room{}
-	if w.resizes() {
-		w.admission.room = w.a.ledger.resize(w.pod, w.a.node.allocatable())
+// book enters what the pod requests now in the ledger, if it runs with that or that fits beside the other pods.
+func (s *podState) book() {
+	s.admission.room = room{}
+	if s.resizes() {
+		s.admission.room = s.a.ledger.resize(s.pod, s.a.node.allocatable())
 	} else {
-		w.a.ledger.update(w.pod)
+		s.a.ledger.update(s.pod)
 	}
 }
 
-// resizes: a container, or the pod as a whole, runs with other resources than the pod
-// names. Called with mu.
-func (w *worker) resizes() bool {
-	if !w.ending.halt.Since.IsZero() {
+// resizes reports whether a container or the sandbox runs with other resources than the pod names.
+func (s *podState) resizes() bool {
+	if s.ending.begun() {
 		return false
 	}
-	if w.setup.bounds != nil && *w.setup.bounds != spec.PodResources(w.pod) && w.view.sandbox != nil && w.view.sandbox.Running {
+	if s.setup.bounds != nil && *s.setup.bounds != spec.PodResources(s.pod) && s.view.running() {
 		return true
 	}
-	return slices.ContainsFunc(spec.Containers(w.pod), func(c *v1.Container) bool {
-		m, actual := w.memory[c.Name], plan.Newest(w.view.sandbox, c.Name)
-		return actual != nil && actual.State == runtime.Running && m.NeedsResize(w.pod, c)
+	return slices.ContainsFunc(spec.Containers(s.pod), func(c *v1.Container) bool {
+		m, actual := s.memory[c.Name], plan.Newest(s.view.sandbox, c.Name)
+		return actual != nil && actual.State == runtime.Running && m.NeedsResize(s.pod, c)
 	})
 }
 
 // resizeAgain is when a pod that did not fit is looked at again.
 const resizeAgain = 30 * time.Second
 
-// reportResize says in conditions, as kubelet does, that resources are not yet what
-// the pod names, and why. Called with mu.
-func (w *worker) reportResize(out *v1.PodStatus, now time.Time) {
+// addResize adds kubelet's conditions for resources that are not yet what the pod names.
+func (r statusReport) addResize(out *v1.PodStatus) {
 	old := slices.Clone(out.Conditions)
 	out.Conditions = slices.DeleteFunc(out.Conditions, func(c v1.PodCondition) bool {
 		return c.Type == v1.PodResizePending || c.Type == v1.PodResizeInProgress
 	})
-	if !w.resizes() {
+	if !r.resizes() {
 		return
 	}
-	next := v1.PodCondition{Type: v1.PodResizeInProgress, Status: v1.ConditionTrue, ObservedGeneration: w.pod.Generation, LastTransitionTime: metav1.NewTime(now)}
-	if r := w.admission.room; r.reason != "" {
-		next.Type, next.Reason, next.Message = v1.PodResizePending, r.reason, r.message
-		w.tellOnce("resize", v1.EventTypeWarning, "Resize"+r.reason, "%s", r.message)
+	next := v1.PodCondition{Type: v1.PodResizeInProgress, Status: v1.ConditionTrue, ObservedGeneration: r.pod.Generation, LastTransitionTime: metav1.NewTime(r.now)}
+	if room := r.admission.room; room.reason != "" {
+		next.Type, next.Reason, next.Message = v1.PodResizePending, room.reason, room.message
+		r.warnOnce("resize", "Resize"+room.reason, "%s", room.message)
 	}
-	for _, c := range spec.Containers(w.pod) {
-		m := w.memory[c.Name]
-		if next.Type == v1.PodResizeInProgress && m.Wanted != nil && *m.Wanted == spec.Resources(w.pod, c) {
+	for _, c := range spec.Containers(r.pod) {
+		m := r.memory[c.Name]
+		if next.Type == v1.PodResizeInProgress && m.Wanted != nil && *m.Wanted == spec.Resources(r.pod, c) {
 			next.Reason, next.Message = v1.PodReasonError, m.Resizing
 		}
 	}

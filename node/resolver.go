@@ -8,14 +8,13 @@ import (
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
-// resolver routes Docker's address of the cluster DNS in an attached pod that asks for Docker's resolver, and returns
-// it. For other pods it returns none.
-func (c Config) resolver(pod *v1.Pod, pid int) (netip.Addr, error) {
-	options, err := podoptions.Of(pod.Annotations)
-	if err != nil || options.DNS == nil || pod.Spec.HostNetwork || c.RouteResolver == nil {
-		return netip.Addr{}, err
+// routeResolver routes Docker's address of the cluster DNS in an attached pod that asks for Docker's resolver, and returns
+// that address. For other pods it returns none.
+func (p podContext) routeResolver(pid int) (netip.Addr, error) {
+	if p.options.DNS == nil || p.pod.Spec.HostNetwork || p.a.cfg.RouteResolver == nil {
+		return netip.Addr{}, p.optionsErr
 	}
-	return c.RouteResolver(string(pod.UID), pid)
+	return p.a.cfg.RouteResolver(string(p.pod.UID), pid)
 }
 
 // gateways are the machine's own addresses in the pod network: the first of each of its ranges.

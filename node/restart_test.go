@@ -227,11 +227,10 @@ func TestRestartsLeaveNothingInMemory(t *testing.T) {
 		w.script["a"] = exitsInTurn(slices.Repeat([]int{0}, 999)...)
 		w.create(withOptions("a", `{"restart": {"policy": "always", "delay": "1s"}}`))
 		w.sleep(time.Minute)
-		of := w.agent.worker("uid-a")
-		of.mu.Lock()
-		defer of.mu.Unlock()
-		if len(of.reports.events) > 5 || len(of.containers) > 5 {
-			t.Errorf("%d events and %d containers are remembered", len(of.reports.events), len(of.containers))
-		}
+		w.agent.worker("uid-a").call(func(s *podState) {
+			if len(s.notices) > 5 || len(s.attempts) > 5 {
+				t.Errorf("%d events and %d containers are remembered", len(s.notices), len(s.attempts))
+			}
+		})
 	})
 }

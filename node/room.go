@@ -109,11 +109,11 @@ func (r *roomWatch) measure(ctx context.Context) *taken {
 		t.volumes, err = du.Of(ctx, dir)
 		failed(dir, err)
 	}
-	for _, w := range r.a.allWorkers() {
-		if _, active := w.active(); active {
-			u, err := w.usage(ctx, true)
-			failed(w.name(), err)
-			t.pods[w.name()] = u
+	for w, snap := range r.a.snapshots() {
+		if snap.active() {
+			u, err := snap.meter().usage(ctx, true)
+			failed(w.name, err)
+			t.pods[w.name] = u
 		}
 	}
 	return t

@@ -20,10 +20,8 @@ type Running struct {
 // Running reads the control groups of all containers; the engine is not asked. Pods whose counters cannot be read
 // are left out, and are in the error.
 func (a *Agent) Running(ctx context.Context) (all []Running, err error) {
-	for _, w := range a.allWorkers() {
-		w.mu.Lock()
-		pod, sandbox := w.pod, w.view.sandbox
-		w.mu.Unlock()
+	for _, snap := range a.snapshots() {
+		sandbox := snap.sandbox
 		if sandbox == nil || !sandbox.Running {
 			continue
 		}
@@ -31,12 +29,9 @@ func (a *Agent) Running(ctx context.Context) (all []Running, err error) {
 		if unread != nil && !errors.Is(unread, runtime.ErrNotFound) {
 			err = unread
 		}
-		w.mu.Lock()
 		for id, u := range used {
-			known := w.containers[id]
-			all = append(all, Running{Pod: pod, ID: id, Usage: u, Adopted: known == nil || !known.ours})
+			all = append(all, Running{Pod: snap.pod, ID: id, Usage: u, Adopted: !snap.attempts[id].ours})
 		}
-		w.mu.Unlock()
 	}
 	return all, err
 }

@@ -5,9 +5,8 @@ import (
 	"slices"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/node/eviction"
@@ -29,14 +28,14 @@ func (a *Agent) Shutdown(ctx context.Context, ordinary, critical time.Duration) 
 		grace    time.Duration
 	}{{false, ordinary}, {true, critical}} {
 		var ending []*worker
-		for _, w := range a.allWorkers() {
-			if eviction.Critical(w.spec()) == group.critical {
-				w.shutdown(group.grace)
+		for w, snap := range a.snapshots() {
+			if eviction.Critical(snap.pod) == group.critical {
+				w.call(func(s *podState) { s.shutDown(group.grace) })
 				ending = append(ending, w)
 			}
 		}
 		limit, cancel := context.WithTimeout(ctx, group.grace)
-		awaitAll(limit, ending, func(w *worker) bool { return w.ended() || w.tornDown() })
+		awaitAll(limit, ending, func(w *worker) bool { return w.ended() || w.snapshot().tornDown() })
 		report, cancelReport := context.WithTimeout(limit, reportTime)
 		awaitAll(report, ending, (*worker).ended)
 		cancelReport()
@@ -56,26 +55,19 @@ func awaitAll(ctx context.Context, workers []*worker, done func(*worker) bool) {
 	}
 }
 
-// tornDown reports whether the pod's containers have stopped, and no cleanup is under way.
-func (w *worker) tornDown() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.ending.torn > 0 && w.busy[""] == nil
-}
-
 // Announce makes the Node not ready, and has pods that come wait. Those that run go on. Resume takes it back.
 func (a *Agent) Announce() { a.node.setStopping(true) }
 
 // Hold keeps pods running until release is called, though they are deleted or Shutdown wants them to end: they serve
 // until their successors do. A deletion by force ends them all the same.
 func (a *Agent) Hold(pods []types.UID) (release func()) {
-	held := slices.DeleteFunc(a.allWorkers(), func(w *worker) bool { return !slices.Contains(pods, w.spec().UID) })
+	held := slices.DeleteFunc(a.allWorkers(), func(w *worker) bool { return !slices.Contains(pods, w.uid) })
 	set := func(is bool) {
 		for _, w := range held {
-			w.mu.Lock()
-			w.ending.held = is
-			w.mu.Unlock()
-			w.kick()
+			w.send(func(s *podState) {
+				s.ending.held = is
+				s.requestStep()
+			})
 		}
 	}
 	set(true)
@@ -90,63 +82,37 @@ func (a *Agent) Resume() {
 	}
 	a.log.Info("the machine does not stop: its pods run again")
 	for _, w := range a.allWorkers() {
-		w.resume()
+		w.call((*podState).resume)
 	}
 }
 
-const (
-	terminated      = "Terminated"
-	shutdownMessage = "Pod was terminated in response to imminent node shutdown."
-	// leastGrace keeps a pod that ends late from being taken for one that is deleted by force.
-	leastGrace = time.Second
-)
-
-// shutdown has the pod end within that time.
-func (w *worker) shutdown(grace time.Duration) {
-	w.mu.Lock()
-	w.ending.by = time.Now().Add(grace)
-	w.haltWithMachine(time.Now())
-	w.mu.Unlock()
-	w.kick()
+// shutDown has the pod end within that time.
+func (s *podState) shutDown(grace time.Duration) {
+	now := time.Now()
+	s.ending.by = now.Add(grace)
+	s.ending.followMachine(s.pod, s.begun(), now)
+	s.requestStep()
 }
 
-// haltWithMachine begins the end of the pod if the machine stops, or shortens one that has begun. Called with mu.
-func (w *worker) haltWithMachine(now time.Time) {
-	switch halt := &w.ending.halt; {
-	case w.ending.by.IsZero():
-	case !halt.Since.IsZero():
-		halt.Grace = min(halt.Grace, max(w.ending.by.Sub(halt.Since), leastGrace))
-	case !w.ending.held:
-		*halt = plan.Halt{Since: now, Grace: min(plan.PodGrace(w.pod), max(w.ending.by.Sub(now), leastGrace)), Resumes: plan.Resumes(w.pod) || !w.begun()}
-		if !halt.Resumes {
-			w.ending.reason, w.ending.message = terminated, shutdownMessage
-			w.ending.disruption = &v1.PodCondition{
-				Type: v1.DisruptionTarget, Status: v1.ConditionTrue, LastTransitionTime: metav1.Now(),
-				Reason: v1.PodReasonTerminationByKubelet, Message: shutdownMessage,
-			}
-		}
+// resume lets a pod run again that was stopped for a shutdown.
+func (s *podState) resume() {
+	e := &s.ending
+	e.by = time.Time{}
+	if e.halt.Resumes {
+		e.halt, e.torn, e.over = plan.Halt{}, notTorn, false
+		s.files.ready = false // nothing has followed the sources of its volumes meanwhile
 	}
+	s.requestStep()
 }
 
-// resume lets a pod run again that was ended with the machine.
-func (w *worker) resume() {
-	w.mu.Lock()
-	w.ending.by = time.Time{}
-	if w.ending.halt.Resumes {
-		// Its volumes are set up once more, for nothing has followed their sources.
-		w.ending.halt, w.ending.torn, w.ending.over, w.files.ready = plan.Halt{}, 0, false, false
-	}
-	w.mu.Unlock()
-	w.kick()
-}
-
-// ended: nothing of the pod runs, and that is where it has to be known.
+// ended reports whether nothing of the pod runs, and that is recorded: on disk if it will run again, else in the API.
 func (w *worker) ended() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.steps.closed || w.ending.halt.Resumes {
-		return w.steps.closed || w.ending.over
+	switch snap := w.snapshot(); {
+	case w.closed():
+		return true
+	case snap.ending.halt.Resumes:
+		return snap.ending.over
+	default:
+		return snap.tornDown() && podutil.IsPodTerminal(snap.pod)
 	}
-	phase := w.pod.Status.Phase
-	return w.ending.torn > 0 && w.busy[""] == nil && (phase == v1.PodFailed || phase == v1.PodSucceeded)
 }

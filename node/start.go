@@ -1,17 +1,20 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/node/deviceplugin"
-	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -21,290 +24,334 @@ import (
 type waiting struct {
 	reason, message string
 	retry           time.Duration
-	cause           error // nil: the reason says all
+	cause           error  // nil: the reason says all
+	image           string // the reference of an image that could not be pulled; if retry is 0, the pull backs off
 }
 
-// retryConfig is when a container is tried again whose spec or objects are at fault,
-// as often as kubelet does.
+// retryConfig is when a container is tried again whose spec or objects are at fault, as in kubelet.
 const retryConfig = 10 * time.Second
 
-// start brings one attempt of a container to run: image, create, start, postStart.
-// True: what became of it is known.
-func (w *worker) start(ctx context.Context, action plan.Action) bool {
-	w.mu.Lock()
-	pod, sandbox := w.pod, w.view.sandbox
-	w.mu.Unlock()
-	c := spec.Find(pod, action.Container)
-	if c == nil || sandbox == nil {
+// waitFor returns the wait of a container after an error that a change of its spec, objects or machine may fix.
+func waitFor(reason string, err error) *waiting {
+	return &waiting{reason: reason, message: err.Error(), retry: retryConfig, cause: err}
+}
+
+// A containerStart is the owner's side of the task that starts one attempt of a container. Its methods are the phases, in
+// their order.
+type containerStart struct {
+	*task
+	with creator // grows from phase to phase
+}
+
+func startContainer(t *task, action plan.Action) {
+	s := t.state
+	c := spec.Find(s.pod, action.Container)
+	if c == nil || s.view.sandbox == nil {
+		return
+	}
+	start := &containerStart{t, creator{podContext: s.podContext, sandbox: s.view.sandbox, container: c, attempt: action.Attempt}}
+	start.replug()
+}
+
+// replug gives an unplugged sandbox its interface again.
+func (c *containerStart) replug() {
+	if !c.state.setup.unplugged {
+		c.allocateDevices()
+		return
+	}
+	sandboxTask{c.task, func(err error) {
+		if err != nil {
+			c.fail(&waiting{reason: "CreateContainerError", message: "set up the pod's network: " + err.Error(), retry: retryConfig})
+			return
+		}
+		c.allocateDevices()
+	}}.attach()
+}
+
+func (c *containerStart) allocateDevices() {
+	c.run(c.with.allocateDevices, func(edits deviceplugin.Edits, err error) {
+		if c.with.devices = edits; c.hasDevices(err) {
+			c.findImage()
+		}
+	})
+}
+
+func (c *containerStart) findImage() {
+	finder, wanted := c.imageFinder(), c.with.container
+	c.run(func(ctx context.Context) (runtime.Image, *waiting) {
+		return finder.ensure(ctx, wanted.Image, wanted.ImagePullPolicy)
+	},
+		func(image runtime.Image, fault *waiting) {
+			if fault != nil {
+				c.fail(fault)
+				return
+			}
+			c.with.image, c.state.ran[wanted.Image] = image, image.ID
+			c.prepareVolumes()
+		})
+}
+
+func (c *containerStart) imageFinder() imageFinder {
+	return imageFinder{
+		podContext: c.with.podContext, container: c.key, ran: maps.Clone(c.state.ran), firstTry: c.state.memory[c.key].Tries == 0,
+	}
+}
+
+func (c *containerStart) prepareVolumes() {
+	with, finder := c.with, c.imageFinder()
+	c.run(func(ctx context.Context) (imageVolumes, *waiting) {
+		volumes, fault := with.mountImages(ctx, finder)
+		if fault == nil {
+			fault = with.seedVolumes(ctx)
+		}
+		return volumes, fault
+	}, func(volumes imageVolumes, fault *waiting) {
+		maps.Copy(c.state.ran, volumes.ids)
+		if c.with.mounted = volumes.paths; fault != nil {
+			c.fail(fault)
+			return
+		}
+		c.preStart()
+	})
+}
+
+func (c *containerStart) preStart() {
+	c.try(c.with.preStart, func(err error) {
+		if c.hasDevices(err) {
+			c.awaitLayer()
+		}
+	})
+}
+
+// hasDevices takes the result of a call to the device plugins, and reports whether the start goes on.
+func (c *containerStart) hasDevices(err error) bool {
+	s := c.state
+	if err == nil {
+		if slices.Contains(s.memory.awaitingDevices(), c.key) {
+			s.memory[c.key].Waiting = nil
+			delete(s.obstacles, c.key)
+		}
 		return true
 	}
-	began := time.Now()
-	from, fault := w.prepare(ctx, pod, sandbox, c)
-	known := true
-	if fault == nil {
-		w.tellLayer(w.a.layers.Await(ctx, pod, c.Name))
-		known, fault = w.createAndStart(ctx, pod, sandbox, c, from, action.Attempt)
+	if !c.canceled() {
+		s.a.plugins.watch.loop.Within(checkNode)
+		s.warnOnce(waitingForDevice+c.key, waitingForDevice, "Container %s waits: %v", c.key, err)
 	}
-	if fault == nil || ctx.Err() != nil {
-		return known
-	}
-	w.mu.Lock()
-	w.noteStart(c.Name, began, fault)
-	m := w.memory[c.Name]
-	m.Waiting = &v1.ContainerStateWaiting{Reason: fault.reason, Message: fault.message}
-	m.Retry = time.Now().Add(fault.retry)
-	if fault.reason != waitingForDevice { // its image has not been tried
-		m.Tries++
-	}
-	w.mu.Unlock()
-	w.a.log.Warn("start container", "pod", w.name(), "container", c.Name, "reason", fault.reason, "err", fault.message)
-	return known
+	c.fail(waitFor(waitingForDevice, err))
+	return false
 }
 
-// prepared is what a container is made from beside its pod.
-type prepared struct {
-	image   runtime.Image
-	mounted map[string]string // the images of volumes
-	devices deviceplugin.Edits
-}
-
-// prepare gets a container its devices and images.
-func (w *worker) prepare(ctx context.Context, pod *v1.Pod, sandbox *runtime.Sandbox, c *v1.Container) (p prepared, fault *waiting) {
-	err := w.replug(ctx)
-	if err != nil {
-		return p, &waiting{reason: "CreateContainerError", message: "set up the pod's network: " + err.Error(), retry: retryConfig}
-	}
-	p.devices, err = w.a.plugins.edits(ctx, pod, c, sandbox.ID)
-	if fault = w.deviceWait(ctx, c.Name, err); fault == nil {
-		p.image, fault = w.ensureImage(ctx, pod, c.Name, c.Image, c.ImagePullPolicy)
-	}
-	if fault == nil {
-		p.mounted, fault = w.mountImages(ctx, pod, sandbox, c)
-	}
-	if fault == nil {
-		fault = w.seedVolumes(ctx, pod, sandbox, c, p.image)
-	}
-	if fault == nil {
-		fault = w.deviceWait(ctx, c.Name, w.a.plugins.PreStart(ctx, pod, c))
-	}
-	return p, fault
-}
-
-// createAndStart says whether what became of the container is known.
-func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runtime.Sandbox, c *v1.Container, from prepared, attempt int) (known bool, fault *waiting) {
-	rt, image := w.a.cfg.Runtime, from.image
-	created, err := w.translate(ctx, pod, c, from, attempt)
-	if err != nil {
-		w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
-		return false, &waiting{"CreateContainerConfigError", err.Error(), retryConfig, err}
-	}
-	from.devices.Apply(&created)
-	w.labelHealthcheck(c.Name, &created, image)
-	w.a.layers.Label(pod, &created)
-	created.Image = w.a.images.Named(c.Image, image)
-	if created.LogPath, err = w.a.cfg.Logs.Path(pod, c.Name, attempt); err != nil {
-		w.a.log.Warn("log shippers will not find what a container prints", "pod", w.name(), "container", c.Name, "err", err)
-	}
-	call, cancel := w.startContext(ctx)
-	defer cancel()
-	id, err := rt.CreateContainer(call, sandbox.ID, created)
-	if errors.Is(err, runtime.ErrExists) {
-		// Left by a try that was cut short between creating and starting.
-		var ran bool
-		ran, err = w.removeLeftover(call, sandbox.ID, created.Name)
-		if ran { // the engine had started it after all: it is adopted, not started twice
-			w.mu.Lock()
-			w.began(sandbox, c, attempt, &created.Resources)
-			w.mu.Unlock()
-			return false, nil
-		}
-		if err == nil {
-			id, err = rt.CreateContainer(call, sandbox.ID, created)
-		}
-	}
-	if err = w.a.plugins.failed(pod.UID, created, err); err != nil {
-		w.a.images.Forget(c.Image) // it may be the reason
-		w.doubtMachine()
-		w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
-		return false, &waiting{"CreateContainerError", err.Error(), retryConfig, err}
-	}
-	w.mu.Lock()
-	m := w.began(sandbox, c, attempt, &created.Resources)
-	w.container(id).ours = true
-	w.did(func(s *runtime.Sandbox) {
-		s.Containers = append(s.Containers, runtime.Container{
-			ID: id, Name: created.Name, Labels: created.Labels, Image: created.Image, ImageID: image.ID,
-			State: runtime.Created, Created: time.Now(),
-		})
+func (c *containerStart) awaitLayer() {
+	c.try(c.with.awaitLayer, func(err error) {
+		c.state.reportLayer(err)
+		c.translate()
 	})
-	w.images[c.Name] = &image
-	w.mu.Unlock()
-	w.containerEvent(c.Name, v1.EventTypeNormal, "Created", "Container created")
-	if err := w.a.cfg.Logs.Link(pod, c.Name, id, created.LogPath); err != nil {
-		w.a.log.Warn("link log", "pod", w.name(), "container", c.Name, "err", err)
-	}
+}
 
-	w.tellLayer(w.inheritLayer(call, pod, sandbox, c.Name, id))
-	began := time.Now()
-	if err := w.a.plugins.failed(pod.UID, created, rt.StartContainer(call, id)); err != nil && ctx.Err() != nil {
-		return false, &waiting{plan.StartFailed, err.Error(), 0, err} // the pod has to end, or the daemon: nothing failed
-	} else if errors.Is(err, context.DeadlineExceeded) {
-		// It may start yet: the engine will tell, and until then this attempt has not ended.
-		w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
-		w.mu.Lock()
-		w.noteLate(err)
-		w.mu.Unlock()
-		return false, &waiting{plan.StartFailed, err.Error(), retryEngine, err}
-	} else if err != nil {
-		w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
-		w.tellStartError(pod, c, id, err)
-		w.doubtMachine()
-		w.mu.Lock()
+func (c *containerStart) translate() {
+	s := c.state
+	translated := func(wanted runtime.ContainerSpec, err error) {
+		if err != nil {
+			c.engineFailed(waitFor("CreateContainerConfigError", err))
+			return
+		}
+		c.with.spec = wanted
+		c.create()
+	}
+	if err := s.admission.checkOptions(c.with.podContext); err != nil {
+		translated(runtime.ContainerSpec{}, err)
+		return
+	}
+	with, in := c.with, surroundings{
+		sandbox: s.view.sandbox, podIPs: s.setup.podIPs, devices: s.admission.devices[c.key], check: s.memory[c.key].Options.Healthcheck,
+	}
+	c.run(func(ctx context.Context) (runtime.ContainerSpec, error) { return with.translate(ctx, in) }, translated)
+}
+
+func (c *containerStart) create() {
+	s := c.state
+	c.with.deadline = s.setup.timeout.deadline()
+	c.run(c.with.create, func(id string, err error) {
+		s.setup.timeout.note(c.with.deadline)
+		switch {
+		case errors.Is(err, errAlreadyStarted): // it is adopted, not started twice
+			c.noteAttempt()
+			s.view.markDirty()
+		case err != nil:
+			s.doubtMachine()
+			c.engineFailed(waitFor("CreateContainerError", err))
+		default:
+			c.with.id = id
+			c.noteCreated()
+			c.start()
+		}
+	})
+}
+
+// noteAttempt records the new attempt, which exists now.
+func (c *containerStart) noteAttempt() {
+	s, m := c.state, c.state.memory[c.key]
+	before := m.Ended
+	if old := plan.Newest(c.with.sandbox, c.key); before == nil && old != nil && old.State == runtime.Exited && !m.Fresh {
+		before = s.terminated(c.key, old)
+	}
+	m.Restarted(c.with.attempt, before)
+	m.RunsWith(c.with.container, new(c.with.spec.Resources))
+	delete(s.obstacles, c.key)
+	delete(s.notices, backoffEvent+c.key)
+	delete(s.notices, waitingForDevice+c.key)
+}
+
+func (c *containerStart) noteCreated() {
+	s, wanted := c.state, c.with.spec
+	c.noteAttempt()
+	s.attempts.of(c.with.id).ours = true
+	s.images[c.key] = new(c.with.image)
+	s.view.add(runtime.Container{
+		ID: c.with.id, Name: wanted.Name, Labels: wanted.Labels, Image: wanted.Image, ImageID: c.with.image.ID,
+		State: runtime.Created, Created: time.Now(),
+	})
+	s.containerEvent(c.key, v1.EventTypeNormal, "Created", "Container created")
+}
+
+func (c *containerStart) start() {
+	s := c.state
+	keeps := s.a.layers.Keeps(c.with.pod, c.key)
+	if keeps && s.memory[c.key].Torn(time.Now()) {
+		s.reportLayer(errTorn)
+		keeps = false
+	}
+	with := c.with
+	c.run(func(ctx context.Context) (time.Time, error) { return with.start(ctx, keeps) }, func(began time.Time, err error) {
+		s.setup.timeout.note(with.deadline)
+		if err != nil {
+			c.startFailed(err)
+			return
+		}
+		s.view.started(with.id, began)
+		s.setup.doubted = false
+		s.containerEvent(c.key, v1.EventTypeNormal, "Started", "Container started")
+		c.prune()
+	})
+}
+
+func (c *containerStart) startFailed(err error) {
+	s, m := c.state, c.state.memory[c.key]
+	fault := &waiting{reason: plan.StartFailed, message: err.Error(), cause: err}
+	switch {
+	case c.canceled():
+		s.view.markDirty()
+		return
+	case errors.Is(err, context.DeadlineExceeded): // it may start yet, so this attempt has not ended until the engine says so
+		s.noteLate(err)
+		fault.retry = retryEngine
+	default:
+		s.doubtMachine()
 		now := metav1.Now()
 		m.Ended = &v1.ContainerStateTerminated{
-			ExitCode: 128, Reason: "StartError", Message: err.Error(), StartedAt: now, FinishedAt: now, ContainerID: "podman://" + id,
+			ExitCode: 128, Reason: "StartError", Message: err.Error(), StartedAt: now, FinishedAt: now,
+			ContainerID: "podman://" + c.with.id,
 		}
 		if errors.Is(err, runtime.ErrUnavailable) {
 			m.Interrupt()
 		}
-		w.mu.Unlock()
-		return false, &waiting{plan.StartFailed, err.Error(), 0, err}
 	}
-	w.mu.Lock()
-	w.didStart(id, began)
-	w.setup.doubted = false
-	w.mu.Unlock()
-	w.containerEvent(c.Name, v1.EventTypeNormal, "Started", "Container started")
-	w.prune(ctx, sandbox, c.Name, attempt)
-	if c.Lifecycle != nil && c.Lifecycle.PostStart != nil {
-		w.postStart(ctx, pod, c, id)
-	}
-	w.postStartHooks(ctx, c.Name, id)
-	return true, nil
+	c.engineFailed(fault)
 }
 
-// began notes a new attempt, which there is now. Called with mu.
-func (w *worker) began(sandbox *runtime.Sandbox, c *v1.Container, attempt int, with *runtime.Resources) *plan.Memory {
-	name := c.Name
-	m := w.memory[name]
-	m.Restarted(attempt, w.endOf(sandbox, name))
-	m.RunsWith(c, with)
-	delete(w.obstacles, name)
-	delete(w.reports.events, backoffEvent+name)
-	delete(w.reports.events, waitingForDevice+name)
-	return m
-}
-
-// endOf is how the attempt ended that is about to be replaced; nil: there was none.
-// Called with mu.
-func (w *worker) endOf(sandbox *runtime.Sandbox, name string) *v1.ContainerStateTerminated {
-	m := w.memory[name]
-	if m.Ended != nil {
-		return m.Ended
-	}
-	if old := plan.Newest(sandbox, name); old != nil && old.State == runtime.Exited && !m.Fresh {
-		return w.terminated(name, old)
-	}
-	return nil
-}
-
-// translate makes the container's spec from the pod's.
-func (w *worker) translate(ctx context.Context, pod *v1.Pod, c *v1.Container, from prepared, attempt int) (runtime.ContainerSpec, error) {
-	if err := w.checkOptions(pod); err != nil {
-		return runtime.ContainerSpec{}, err
-	}
-	objects, info := w.a.objects.forPod(ctx, pod.UID).current(), w.info()
-	info.EnvFile = func(ref *v1.FileKeySelector) (string, error) { return w.a.mounts.EnvFile(pod, ref) }
-	info.DeviceEnv = from.devices.Env
-	env, err := spec.Env(pod, c, info, objects)
-	if err != nil {
-		return runtime.ContainerSpec{}, err
-	}
-	mounting := w.a.plugins.dir.Redirect(pod)
-	mounts, err := w.a.mounts.Mounts(mounting, spec.Find(mounting, c.Name),
-		mounts.For{Attempt: attempt, Env: env, Users: w.namespace(pod), Images: from.mounted})
-	if err != nil {
-		return runtime.ContainerSpec{}, err
-	}
-	target, err := w.target(pod, c)
-	if err != nil {
-		return runtime.ContainerSpec{}, err
-	}
-	w.mu.Lock()
-	given := w.admission.devices[c.Name]
-	w.mu.Unlock()
-	return spec.Container(pod, c, spec.Input{
-		Devices:     given,
-		ProcessesOf: target, Attempt: attempt, Info: info, Image: from.image, Mounts: mounts,
-		MemoryCapacity: w.a.node.memory(), SeccompDir: "/var/lib/kubelet/seccomp", Host: w.a.cfg.Host,
-	}, objects)
-}
-
-// namespace is the user namespace of the pod's sandbox; empty: it is the machine's.
-func (w *worker) namespace(pod *v1.Pod) string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !spec.OwnUsers(pod) || w.view.sandbox == nil {
-		return ""
-	}
-	return fmt.Sprintf("/proc/%d/ns/user", w.view.sandbox.PID)
-}
-
-// target is the id of the container whose processes an ephemeral one shall see;
-// none if it sees all of the pod's anyway.
-func (w *worker) target(pod *v1.Pod, c *v1.Container) (string, error) {
-	e := spec.Ephemeral(pod, c.Name)
-	if e == nil || e.TargetContainerName == "" || pod.Spec.HostPID || pod.Spec.ShareProcessNamespace != nil && *pod.Spec.ShareProcessNamespace {
-		return "", nil
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	actual := plan.Newest(w.view.sandbox, e.TargetContainerName)
-	if actual == nil || actual.State != runtime.Running {
-		return "", fmt.Errorf("target container %s is not running", e.TargetContainerName)
-	}
-	return actual.ID, nil
-}
-
-// removeLeftover removes a container that was created and never started. ran: it was.
-func (w *worker) removeLeftover(ctx context.Context, sandboxID, name string) (ran bool, err error) {
-	s, err := w.a.cfg.Runtime.Inspect(ctx, sandboxID)
-	if err != nil {
-		return false, err
-	}
-	for _, c := range s.Containers {
-		if c.Name != name {
-			continue
+func (c *containerStart) prune() {
+	c.run(c.with.prune, func(ids []string, err error) {
+		if err != nil {
+			c.state.warn("remove old attempts", "container", c.key, "err", err)
 		}
-		if c.State != runtime.Created || !c.Started.IsZero() {
-			return true, nil
+		for _, id := range ids {
+			c.state.view.remove(id)
+			delete(c.state.attempts, id)
 		}
-		w.tellLayer(w.a.layers.Hold(ctx, w.spec(), []runtime.Container{c}, false))
-		return false, w.a.cfg.Runtime.RemoveContainer(ctx, c.ID)
-	}
-	return false, nil
+		c.postStart()
+	})
 }
 
-// prune keeps the present attempt and the one before it, for `logs --previous`.
-func (w *worker) prune(ctx context.Context, sandbox *runtime.Sandbox, name string, attempt int) {
-	if err := w.a.cfg.Logs.Keep(w.spec(), name, attempt-1); err != nil {
-		w.a.log.Warn("remove old logs", "pod", w.name(), "container", name, "err", err)
+// postStart runs the hook of the container's spec. If that fails the container is stopped, as in kubelet.
+func (c *containerStart) postStart() {
+	lifecycle := c.with.container.Lifecycle
+	if lifecycle == nil || lifecycle.PostStart == nil {
+		c.postStartOptions()
+		return
 	}
-	for _, c := range sandbox.Containers {
-		n, a, ok := spec.ContainerIdentity(c)
-		if !ok || n != name || a >= attempt-1 || c.State == runtime.Running {
-			continue
+	hooks := c.state.hooks(c.with.container, c.with.id)
+	c.try(func(ctx context.Context) error { return hooks.handle(ctx, lifecycle.PostStart) }, func(err error) {
+		if c.hookFailed(err) {
+			c.state.attempts.of(c.with.id).unhealthy = "FailedPostStartHook"
 		}
-		call, cancel := context.WithTimeout(ctx, callTimeout)
-		if err := w.a.cfg.Runtime.RemoveContainer(call, c.ID); err != nil {
-			w.a.log.Warn("remove old container", "pod", w.name(), "container", c.Name, "err", err)
-		}
-		cancel()
-		w.mu.Lock()
-		w.did(func(s *runtime.Sandbox) {
-			s.Containers = slices.DeleteFunc(s.Containers, func(have runtime.Container) bool { return have.ID == c.ID })
+		c.postStartOptions()
+	})
+}
+
+// postStartOptions runs the hooks of the container's options. If one fails the container keeps running and counts as
+// unhealthy, as in Docker Compose.
+func (c *containerStart) postStartOptions() {
+	m, hooks := c.state.memory[c.key], c.state.hooks(c.with.container, c.with.id)
+	list := m.Options.PostStart
+	if len(list) == 0 {
+		return
+	}
+	c.run(func(ctx context.Context) (podoptions.HookResult, error) { return hooks.runAll(ctx, list) },
+		func(result podoptions.HookResult, err error) {
+			if !c.canceled() {
+				m.PostStart = result
+				c.hookFailed(err)
+			}
 		})
-		delete(w.containers, c.ID)
-		w.mu.Unlock()
+}
+
+// hookFailed reports whether a postStart hook has failed, and records that.
+func (c *containerStart) hookFailed(err error) bool {
+	if err == nil || c.canceled() {
+		return false
 	}
+	c.state.containerEvent(c.key, v1.EventTypeWarning, "FailedPostStartHook", "PostStartHook failed: %v", err)
+	return true
+}
+
+// engineFailed is [containerStart.fail] for a failure after which the engine has to be asked what exists.
+func (c *containerStart) engineFailed(fault *waiting) {
+	c.state.containerEvent(c.key, v1.EventTypeWarning, "Failed", "Error: %v", fault.cause)
+	c.state.view.markDirty()
+	c.fail(fault)
+}
+
+// fail ends the start, and records why the container waits and until when.
+func (c *containerStart) fail(fault *waiting) {
+	if c.canceled() {
+		return
+	}
+	s, m, retry := c.state, c.state.memory[c.key], fault.retry
+	if fault.reason != plan.StartFailed || m.Ended == nil { // otherwise the status shows the failure as the container's end
+		s.obstacles.fail(c.key, fault.reason, fault.message, c.Since, fault.patience())
+	}
+	if fault.image != "" {
+		retry = cmp.Or(retry, backoff.Delay(m.Tries, firstPullRetry, lastPullRetry))
+		w, name := s.w, c.key
+		time.AfterFunc(showErrImagePull, func() { w.send(func(s *podState) { s.backOffPull(name, fault) }) })
+	}
+	m.Waiting, m.Retry = &v1.ContainerStateWaiting{Reason: fault.reason, Message: fault.message}, time.Now().Add(retry)
+	if fault.reason != waitingForDevice { // its image has not been tried
+		m.Tries++
+	}
+	s.warn("start container", "container", c.key, "reason", fault.reason, "err", fault.message)
+}
+
+// backOffPull replaces the reason ErrImagePull by ImagePullBackOff, if the container still waits after that failure.
+func (s *podState) backOffPull(name string, fault *waiting) {
+	m := s.memory[name]
+	if s.w.closed() || m.Waiting == nil || m.Waiting.Reason != fault.reason || s.tasks[name] != nil {
+		return
+	}
+	m.Waiting = &v1.ContainerStateWaiting{
+		Reason: "ImagePullBackOff", Message: fmt.Sprintf("Back-off pulling image %q: ErrImagePull: %s", fault.image, fault.message),
+	}
+	s.containerEvent(name, v1.EventTypeNormal, "BackOff", "Back-off pulling image %q", fault.image)
+	s.containerEvent(name, v1.EventTypeWarning, "Failed", "Error: ImagePullBackOff")
+	s.requestStep()
 }

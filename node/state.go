@@ -18,7 +18,7 @@ import (
 
 // state is what the agent keeps of a pod on disk: DIR/UID/state.json. It changes
 // when a container or the sandbox is made or ends, never while a pod just runs. See
-// [worker.beginning] for when it is first written.
+// [podState.beginning] for when it is first written.
 type state struct {
 	Sandbox    int                     `json:"sandbox"`          // attempt
 	Bounds     *runtime.Resources      `json:"bounds,omitempty"` // of the sandbox
@@ -30,27 +30,27 @@ type state struct {
 	Images     map[string]string       `json:"images,omitempty"` // ids by reference
 }
 
-func (w *worker) statePath() string {
-	return filepath.Join(w.a.mounts.PodDir(w.uid), "state.json")
+func (p podContext) statePath() string {
+	return filepath.Join(p.a.mounts.PodDir(p.pod.UID), "state.json")
 }
 
-// load restores the memory. Without one, as after a loss of power that left no whole
-// file, the engine's labels and the API's status have to do.
-func (w *worker) load() {
-	s, data, err := readState(w.statePath())
+// load restores the state from its file. Without a whole file, as after a power loss, the engine's labels and the API's status
+// have to do.
+func (s *podState) load() {
+	stored, data, err := readState(s.statePath())
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			w.a.log.Warn("read pod state: going on by what the engine and the API know", "pod", w.uid, "err", err)
+			s.warn("read pod state: going on by what the engine and the API know", "err", err)
 		}
 		return
 	}
-	w.setup.attempt, w.setup.bounds, w.reports.saved = s.Sandbox, s.Bounds, data
-	w.admission.admitted, w.admission.devices, w.activity.noted = s.Admitted, s.Devices, s.Active
-	w.admission.options = s.Options
-	maps.Copy(w.ran, s.Images)
-	for name, m := range s.Containers {
+	s.setup.attempt, s.setup.bounds, s.reports.saved = stored.Sandbox, stored.Bounds, data
+	s.admission.admitted, s.admission.devices, s.admission.options = stored.Admitted, stored.Devices, stored.Options
+	s.activity.noted = stored.Active
+	maps.Copy(s.ran, stored.Images)
+	for name, m := range stored.Containers {
 		if m != nil {
-			w.memory[name] = m
+			s.memory[name] = m
 		}
 	}
 }
@@ -71,40 +71,35 @@ func readState(path string) (state, []byte, error) {
 	return s, data, nil
 }
 
-// save writes the memory if it changed. Only the step calls it, and it holds no lock meanwhile.
-// False: it is not on disk, which is logged.
-func (w *worker) save() bool {
-	w.mu.Lock()
+// save writes the state file if its content has changed, and reports whether the file is current.
+func (s *podState) save() bool {
 	data, err := json.Marshal(state{
-		Sandbox: w.setup.attempt, Bounds: w.setup.bounds, Containers: w.memory, Admitted: w.admission.admitted,
-		Devices: w.admission.devices, Options: w.admission.options, Active: w.activity.noted, Images: w.ran,
+		Sandbox: s.setup.attempt, Bounds: s.setup.bounds, Containers: s.memory, Admitted: s.admission.admitted,
+		Devices: s.admission.devices, Options: s.admission.options, Active: s.activity.noted, Images: s.ran,
 	})
-	skip := bytes.Equal(data, w.reports.saved) || w.ending.halt.Remove || w.ending.halt.Discard // its directory is about to go
-	skip = skip || w.beginning()
-	w.mu.Unlock()
-	if err == nil && !skip {
-		if err = os.MkdirAll(filepath.Dir(w.statePath()), 0o700); err == nil {
-			err = renameio.WriteFile(w.statePath(), data, 0o600, renameio.WithTempDir(filepath.Dir(w.statePath()))) // the old or the new one, also after a loss of power
-		}
-		if err == nil {
-			w.mu.Lock()
-			w.reports.saved = data
-			w.mu.Unlock()
+	leaving := s.ending.halt.Remove || s.ending.halt.Discard // its directory is about to go
+	if err == nil && !bytes.Equal(data, s.reports.saved) && !leaving && !s.beginning() {
+		path := s.statePath()
+		if s.w.await(func() { err = writeState(path, data) }); err == nil {
+			s.reports.saved = data
 		}
 	}
 	if err != nil {
-		w.a.log.Warn("write pod state", "pod", w.name(), "err", err)
+		s.warn("write pod state", "err", err)
 	}
 	return err == nil
 }
 
-// beginning tells whether the pod is on its way to its first container, and the next daemon could as well begin anew.
-// Called with mu.
-func (w *worker) beginning() bool {
-	for _, m := range w.memory {
-		if m.Attempt >= 0 {
-			return false
-		}
+// writeState leaves the old file or the new one, also after a power loss.
+func writeState(path string, data []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
 	}
-	return w.reports.saved == nil && len(w.busy) > 0 && len(w.admission.devices) == 0 && w.pod.Spec.ActiveDeadlineSeconds == nil
+	return renameio.WriteFile(path, data, 0o600, renameio.WithTempDir(filepath.Dir(path)))
+}
+
+// beginning reports whether the pod is on its way to its first container, so that the next daemon could as well start over.
+func (s *podState) beginning() bool {
+	return !s.memory.anyCreated() && s.reports.saved == nil && len(s.tasks) > 0 && len(s.admission.devices) == 0 &&
+		s.pod.Spec.ActiveDeadlineSeconds == nil
 }

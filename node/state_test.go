@@ -15,12 +15,8 @@ func TestOverWhenSaved(t *testing.T) {
 		w.script["web"] = func(context.Context, memory.Process) int { <-end; return 0 }
 		w.create("metadata: {name: a}\nspec:\n  restartPolicy: Never\n  containers: [{name: web, image: \"localhost/hello:1\"}]\n")
 		pod := w.agent.worker("uid-a")
-		over := func() bool {
-			pod.mu.Lock()
-			defer pod.mu.Unlock()
-			return pod.ending.over
-		}
-		path := pod.statePath()
+		over := func() bool { return pod.snapshot().ending.over }
+		path := pod.snapshot().statePath()
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}

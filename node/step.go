@@ -1,220 +1,233 @@
 package node
 
 import (
-	"fmt"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
-	"github.com/rundigitalplatform/rookery/node/status"
-	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// retryEngine is when an engine that did not answer is asked again; its events, or
-// its coming back, usually are sooner.
+// retryEngine is when an engine that did not answer is asked again. Its events, or its return, usually come sooner.
 const retryEngine = 5 * time.Second
 
-// step looks, decides, begins what is to be done and reports. It waits for nothing
-// but the look.
-func (w *worker) step() {
-	w.reportGone()
-	if !w.look() {
-		w.mu.Lock()
-		// Each question to one that hangs leaves it with a thread that waits.
-		w.wakeAt(time.Now().Add(max(w.view.lateWait, retryEngine)))
-		w.mu.Unlock()
+// step inspects the sandbox, decides, starts the tasks, and reports. It waits only for the inspection and for the state file.
+func (s *podState) step() {
+	s.reportGone()
+	if !s.look() {
+		// Each question to an engine that hangs leaves it with a waiting thread.
+		s.wakeAt(time.Now().Add(max(s.view.lateWait, retryEngine)))
 		return
 	}
-	w.readMessages()
-	readAgain := w.readUsers()
-	w.mu.Lock()
-	if w.steps.closed || !w.view.known || w.view.dirty {
-		// Not known: the first list of the engine kicks again. Dirty: news came meanwhile.
-		again := w.view.known && !w.steps.closed
-		w.steps.again = w.steps.again || again
-		w.mu.Unlock()
+	s.readMessages()
+	usersRead := s.readUsers()
+	if s.w.closed() || !s.view.known { // the first list of sandboxes requests a step
+		return
+	}
+	if s.view.dirty { // an event arrived meanwhile
+		s.requestStep()
 		return
 	}
 	now := time.Now()
-	w.beActive(now)
-	wanted := w.ending.halt.Since.IsZero()
-	w.decideHalt(now)
-	if wanted && !w.ending.halt.Since.IsZero() { // its end does not wait for the backoff of a start that failed
-		w.setup.failures, w.setup.retryAt = 0, time.Time{}
-		w.noteDeletion()
-	}
-	w.takeOrders()
-	w.abandonVolumes()
-	w.checkPaths()
-	w.admit()
-	w.syncProbes()
-	w.book()
-	w.tellUnenforced()
-	concerned := w.share()
-	in := w.input(now)
-	plan.Observe(in, w.terminated)
-	w.resumeAfterOutage()
-	w.holdStart()
-	in.Held = w.heldFor()
-	var result plan.Result
-	switch {
-	case w.admission.waits && w.ending.halt.Since.IsZero():
-		result.Wake = now.Add(retryAdmission)
-	case w.fenced():
-		result.Wake = now.Add(retryEngine)
-	case !w.refuse():
-		result = plan.Next(in)
-	}
-	if result.Finished && w.ending.halt.Since.IsZero() {
-		w.ending.halt = plan.Halt{Since: now, Grace: plan.PodGrace(w.pod)}
-		w.steps.again = true
-		w.noteInterruption()
-	}
+	s.prepare(now)
+	in := s.observe(now)
+	result := s.decide(in)
 	for _, action := range result.Actions {
-		w.act(action)
+		s.act(action)
 	}
-	result.Wake = sooner(result.Wake, w.boundSandbox(now))
-	if w.admission.room.reason == v1.PodReasonDeferred {
-		result.Wake = sooner(result.Wake, now.Add(resizeAgain))
+	wake := soonest(result.Wake, s.resizeSandbox(now), s.refreshFiles(now), s.noteOrphaned(in), s.dropAddresses(in), s.nextTimeout(now))
+	if !usersRead {
+		wake = soonest(wake, now.Add(retryEngine))
 	}
-	if w.ending.halt.Since.IsZero() {
-		result.Wake = sooner(result.Wake, w.deadline())
-	}
-	result.Wake = sooner(result.Wake, w.refreshFiles(now))
-	if readAgain {
-		result.Wake = sooner(result.Wake, now.Add(retryEngine))
-	}
-	if _, slow := w.slowSetup(); slow.After(now) {
-		result.Wake = sooner(result.Wake, slow)
-	}
-	result.Wake = sooner(result.Wake, sooner(w.noteOrphaned(in), w.dropAddresses(in)))
-	w.wakeAt(result.Wake)
-	st := w.report(now, result.Done)
-	if result.Done && !w.ending.halt.Resumes {
-		w.a.ledger.release(w.uid)
-		w.a.plugins.release(w.uid)
-	}
-	pod, gone := w.pod, w.gone
-	remove := result.Done && w.ending.halt.Remove
-	w.mu.Unlock()
-	for _, other := range concerned {
-		other.kick()
-	}
-
-	saved := w.save()
-	w.mu.Lock()
-	w.ending.over = result.Done && saved
-	w.tellUse()
-	if result.Done && !saved {
-		w.wakeAt(now.Add(retryEngine)) // to save it again
-	}
-	w.mu.Unlock()
-	if result.Done {
-		w.a.offerClaims(pod)
-	}
-	switch {
-	case remove && gone:
-		w.a.drop(w)
-	default:
-		w.a.writer.submit(pod, st, remove)
-	}
+	s.wakeAt(wake)
+	s.conclude(now, result.Done)
 }
 
-// sooner of two times; a zero one is never.
-func sooner(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
+// prepare brings the state up to date with the pod and the machine.
+func (s *podState) prepare(now time.Time) {
+	s.activity.begin(s.pod, s.a.cfg.System, now)
+	s.decideHalt(now)
+	s.takeOrders()
+	if s.ending.begun() { // do not wait for a volume on a peer that is away
+		s.tasks.cancelIf(plan.SetupVolumes, refreshVolumes)
 	}
-	return a
+	s.checkPaths()
+	s.admit()
+	s.syncProbes()
+	s.book()
+	s.noticeUnenforced()
+	s.share()
 }
 
-// input is the snapshot that plan decides on. Called with mu.
-func (w *worker) input(now time.Time) plan.Input {
+// observe brings the containers' memories up to date with the sandbox, and returns the input of the plan.
+func (s *podState) observe(now time.Time) plan.Input {
+	in := s.input(now)
+	plan.Observe(in, s.terminated)
+	if !s.ending.begun() {
+		s.memory.resumeAfterOutage(s.podContext)
+	}
+	s.holdStart()
+	in.Held = s.hold.waitsFor()
+	return in
+}
+
+// input is what package plan decides on.
+func (s *podState) input(now time.Time) plan.Input {
 	in := plan.Input{
-		Pod: w.pod, Now: now, Halt: w.ending.halt, Sandbox: w.view.sandbox,
-		VolumesReady: w.files.ready, Attached: w.setup.attached && !w.setup.lanDown, NotBefore: w.setup.retryAt,
-		Memory: w.memory, Health: w.health(), Busy: map[string]plan.Task{}, Held: w.heldFor(), Sharing: w.sharingNow(),
+		Pod: s.pod, Now: now, Halt: s.ending.halt, Sandbox: s.view.sandbox,
+		VolumesReady: s.files.ready, VolumesOutdated: s.files.outdated,
+		Attached: s.setup.attached && !s.setup.lanDown, NotBefore: s.setup.retryAt, TornDown: s.ending.complete(),
+		NoRoom: s.admission.room.reason != "", Fenced: s.leaseLost(), Held: s.hold.waitsFor(), Sharing: s.sharingNow(),
+		Memory: s.memory, Health: s.probes.health(s.pod, s.memory, s.attempts), Busy: map[string]plan.Task{},
 	}
-	in.NoRoom, in.Fenced, in.VolumesOutdated = w.admission.room.reason != "", w.leaseLost(), w.files.outdated
-	in.TornDown = w.ending.torn == 2 || w.ending.torn == 1 && !w.ending.halt.Remove && !w.ending.halt.Discard
-	for name, t := range w.busy {
-		in.Busy[name] = t.Task
+	for key, t := range s.tasks {
+		in.Busy[key] = t.Task
 	}
 	return in
 }
 
-// decideHalt notes that the pod has to end. What was decided once is not taken
-// back; only a delete may follow, and make it harder. Called with mu.
-func (w *worker) decideHalt(now time.Time) {
-	defer w.haltWithMachine(now)
-	pod := w.pod
+// decide returns the plan, unless the pod may not run here now.
+func (s *podState) decide(in plan.Input) plan.Result {
 	switch {
-	case w.ending.held && !w.gone && w.ending.halt.Since.IsZero():
-	case w.gone || pod.DeletionTimestamp != nil || removesItself(pod):
-		grace := deletionGrace(pod, w.gone)
-		if !w.ending.halt.Remove {
-			w.ending.halt.Since = now
-			w.ending.halt.Grace = grace
-		}
-		w.ending.halt.Remove, w.ending.halt.Resumes = true, false
-		w.ending.halt.Grace = min(w.ending.halt.Grace, grace)
-	case !w.ending.halt.Since.IsZero():
-	case pod.Status.Phase == v1.PodFailed || pod.Status.Phase == v1.PodSucceeded:
-		w.ending.halt = plan.Halt{Since: now, Grace: plan.PodGrace(pod), Discard: pod.Status.Reason == evicted || pod.Status.Reason == preempting}
-	case givenUp(pod.Status.Reason): // by a daemon that did not live to see the end of it
-		w.giveUp(pod.Status.Reason, pod.Status.Message, hardGrace, nil)
-	case w.view.sandbox == nil && w.a.node.isStopping():
-		w.ending.halt = plan.Halt{Since: now, Resumes: true}
-	default:
-		if deadline := w.deadline(); !deadline.IsZero() && !now.Before(deadline) {
-			w.ending.reason, w.ending.message = "DeadlineExceeded", "Pod was active on the node longer than the specified deadline"
-			w.ending.halt = plan.Halt{Since: now, Grace: plan.PodGrace(pod)}
-			w.a.events.Event(pod, v1.EventTypeNormal, "DeadlineExceeded", w.ending.message)
-		}
+	case s.admission.waits && !s.ending.begun():
+		return plan.Result{Wake: in.Now.Add(retryAdmission)}
+	case s.fenced():
+		return plan.Result{Wake: in.Now.Add(retryEngine)}
+	case s.refuse():
+		return plan.Result{}
+	}
+	result := plan.Next(in)
+	if result.Finished && !s.ending.begun() {
+		s.ending.finish(s.pod, s.view.sandbox, s.memory, in.Now)
+		s.requestStep()
+	}
+	return result
+}
+
+// act starts the task of an action.
+func (s *podState) act(action plan.Action) {
+	what := plan.Task{Kind: action.Kind, Grace: action.Grace}
+	if m := s.memory[action.Container]; m != nil {
+		what.Order = m.Order.ID
+	}
+	forContainer := func(first func(*task, plan.Action)) {
+		s.launch(action.Container, what, func(t *task) { first(t, action) })
+	}
+	switch action.Kind {
+	case plan.CancelStart, plan.CancelStop:
+		s.tasks[action.Container].cancel()
+	case plan.Start:
+		forContainer(startContainer)
+	case plan.Warn:
+		forContainer(warnContainer)
+	case plan.Stop:
+		forContainer(stopContainer)
+	case plan.Freeze:
+		forContainer(freezeContainer)
+	case plan.Resize:
+		forContainer(resizeContainer)
+	case plan.SetupVolumes:
+		s.launchForPod(what, "FailedMount", "MountVolume.SetUp failed for %v", sandboxTask.setupVolumes)
+	case plan.RunSandbox:
+		s.launchForPod(what, "FailedCreatePodSandBox", "Failed to create pod sandbox: %v", sandboxTask.create)
+	case plan.Attach:
+		s.launchForPod(what, "FailedCreatePodSandBox", "Failed to set up the pod's network: %v", sandboxTask.attach)
+	case plan.Unplug:
+		s.launchForPod(what, "FailedUnplug", "Failed to cut off the pods that have joined its network: %v", sandboxTask.unplug)
+	case plan.RemoveSandbox:
+		s.launchForPod(what, "FailedKillPod", "error killing pod: %v", func(t sandboxTask) { t.remove(action) })
+	case plan.Teardown:
+		s.launchForPod(what, "FailedKillPod", "error killing pod: %v", func(t sandboxTask) { t.tearDown(action.Remove) })
 	}
 }
 
-// refuse holds back a pod that asks for what this peer cannot give, and says so.
-// Called with mu.
-func (w *worker) refuse() bool {
-	if !w.ending.halt.Since.IsZero() || w.view.sandbox != nil {
+// nextTimeout returns when time alone changes what the pod has to do or report; zero: never.
+func (s *podState) nextTimeout(now time.Time) (at time.Time) {
+	if s.admission.room.reason == v1.PodReasonDeferred {
+		at = now.Add(resizeAgain)
+	}
+	if !s.ending.begun() {
+		at = soonest(at, s.activity.deadline(s.pod))
+	}
+	if _, slow := slowSetup(s.tasks[wholePod]); slow.After(now) {
+		at = soonest(at, slow)
+	}
+	return at
+}
+
+// soonest returns the earliest of some times. The zero time means never.
+func soonest(times ...time.Time) (first time.Time) {
+	for _, at := range times {
+		if first.IsZero() || !at.IsZero() && at.Before(first) {
+			first = at
+		}
+	}
+	return first
+}
+
+// conclude saves the state, reports the status, and gives back what a pod that is done has held.
+func (s *podState) conclude(now time.Time, done bool) {
+	status := s.report(now, done)
+	if done && !s.ending.halt.Resumes {
+		s.a.ledger.release(s.pod.UID)
+		s.a.plugins.release(s.pod.UID)
+	}
+	pod, gone, remove := s.pod, s.gone, done && s.ending.halt.Remove
+	saved := s.save()
+	s.ending.over = done && saved && s.ending.begun() // the pod may have resumed during the write
+	s.noteClaimUse()
+	if done && !saved {
+		s.wakeAt(now.Add(retryEngine))
+	}
+	s.publish()
+	if done {
+		s.a.offerClaims(pod)
+	}
+	if remove && gone {
+		s.a.drop(s.w)
+		s.close()
+	} else {
+		s.a.writer.submit(pod, status, remove)
+	}
+}
+
+// refuse holds back a pod that asks for what this peer cannot give, and records why.
+func (s *podState) refuse() bool {
+	if s.ending.begun() || s.view.sandbox != nil {
 		return false
 	}
-	reasons := spec.Refused(w.pod)
+	reasons := spec.Refused(s.pod)
 	for _, reason := range reasons {
-		w.tellOnce("refused "+reason, v1.EventTypeWarning, "Unsupported", "%s", reason)
+		s.warnOnce("refused "+reason, "Unsupported", "%s", reason)
 	}
-	for _, reason := range spec.Ignored(w.pod, w.a.cfg.Host) {
-		w.tellOnce("ignored "+reason, v1.EventTypeWarning, "Unsupported", "%s", reason)
+	for _, reason := range spec.Ignored(s.pod, s.a.cfg.Host) {
+		s.warnOnce("ignored "+reason, "Unsupported", "%s", reason)
 	}
 	if len(reasons) == 0 {
 		return false
 	}
-	for _, m := range w.memory {
+	for _, m := range s.memory {
 		m.Waiting = &v1.ContainerStateWaiting{Reason: "CreateContainerConfigError", Message: reasons[0]}
 	}
-	w.obstacles.fail("", "CreateContainerConfigError", reasons[0], time.Now(), 0)
+	s.obstacles.fail(wholePod, "CreateContainerConfigError", reasons[0], time.Now(), 0)
 	return true
 }
 
-// tellOnce records an event the first time in this daemon's life. Called with mu.
-func (w *worker) tellOnce(key, kind, reason, format string, args ...any) {
-	message := fmt.Sprintf(format, args...)
-	if w.reports.events[key] == message {
+// noticeUnenforced records which of the pod's limits this machine does not enforce, including any that a resize has added.
+func (s *podState) noticeUnenforced() {
+	if s.ending.begun() {
 		return
 	}
-	w.reports.events[key] = message
-	w.a.events.Event(w.pod, kind, reason, message)
+	for _, name := range spec.UnenforcedLimits(s.pod, s.a.cfg.Host.Unenforced) {
+		s.warnOnce("unenforced "+string(name), "LimitNotEnforced",
+			"The %s limit is not enforced: the kernel of %s runs without that cgroup controller. "+
+				"`rookery check` there shows how to turn it on",
+			name, s.a.cfg.Name)
+	}
 }
 
-// terminated translates a container that has exited. Called with mu.
-func (w *worker) terminated(name string, c *runtime.Container) *v1.ContainerStateTerminated {
-	end := status.Terminated(c, ptr.Deref(w.container(c.ID).message, ""))
-	if _, attempt, ok := spec.ContainerIdentity(*c); ok && w.memory[name] != nil && w.memory[name].Attempt == attempt {
-		return w.memory[name].Outcome(end)
-	}
-	return end
+// warnOnce records a warning event through [notices.record].
+func (s *podState) warnOnce(key, reason, format string, args ...any) {
+	s.notices.record(s.podContext, key, v1.EventTypeWarning, reason, format, args...)
 }

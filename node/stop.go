@@ -1,10 +1,8 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -13,149 +11,153 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
-	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// minGrace is what is left between signal and kill even if preStop used it all up.
+// minGrace is the time between signal and kill even if preStop has used up the grace period.
 const minGrace = 2 * time.Second
 
-// engineSlack is how long the engine may take for a stop beyond the grace itself: a
-// hundred stops at once take a board over a minute.
+// engineSlack is how long the engine may take for a stop beyond the grace period. A hundred stops at once take a board over
+// a minute.
 const engineSlack = callTimeout
 
-// stop ends a running container: preStop, signal, kill.
-func (w *worker) stop(ctx context.Context, action plan.Action) {
-	w.containerEvent(action.Container, v1.EventTypeNormal, "Killing", "%s", action.Why)
-	w.mu.Lock()
-	if p := w.probes[action.Container]; p != nil && p.id == action.ID {
-		p.set.OnlyReadiness()
+// A containerStop is the owner's side of a task that stops or pauses a running container.
+type containerStop struct {
+	*task
+	action plan.Action
+}
+
+// warnContainer runs the preStop hooks of a sidecar whose turn to stop comes later.
+func warnContainer(t *task, action plan.Action) {
+	c := containerStop{t, action}
+	c.note() // a hook may end the container
+	c.preStop(action.Grace, func() {})
+}
+
+// stopContainer ends a running container: preStop, signal, kill.
+func stopContainer(t *task, action plan.Action) {
+	s, c := t.state, containerStop{t, action}
+	t.containerID = action.ID
+	c.note()
+	s.containerEvent(t.key, v1.EventTypeNormal, "Killing", "%s", action.Why)
+	if set := s.probes.of(t.key, action.ID); set != nil {
+		set.OnlyReadiness()
 	}
-	actual := plan.Newest(w.view.sandbox, action.Container)
-	w.mu.Unlock()
-	if actual != nil && actual.Paused {
-		w.freeze(ctx, action.Container, action.ID, false)
-	}
-	grace := w.warn(ctx, action)
-	if ctx.Err() != nil {
-		return
-	}
-	call, cancel := context.WithTimeout(ctx, grace+engineSlack)
-	defer cancel()
-	if err := w.a.cfg.Runtime.StopContainer(call, action.ID, grace); err != nil && ctx.Err() == nil {
-		w.a.log.Warn("stop container", "pod", w.name(), "container", action.Container, "err", err)
-		w.containerEvent(action.Container, v1.EventTypeWarning, "FailedKillPod", "error killing container: %v", err)
-		backoff.Sleep(ctx, retryEngine) // the next step asks again
+	if actual := plan.Newest(s.view.sandbox, t.key); actual != nil && actual.Paused {
+		c.setPaused(false, c.warn)
+	} else {
+		c.warn()
 	}
 }
 
-// warn runs the hooks before a stop, and returns the time between its signal and its kill. As in Docker Compose, the
-// timeout of an order begins after the hooks.
-func (w *worker) warn(ctx context.Context, action plan.Action) time.Duration {
-	grace := action.Grace
-	switch action.Order {
+// freezeContainer pauses or unpauses a container, as its order says.
+func freezeContainer(t *task, action plan.Action) {
+	containerStop{t, action}.setPaused(action.Order == podoptions.VerbPause, t.state.view.markDirty)
+}
+
+// note records that this agent stops the container, and why.
+func (c containerStop) note() {
+	m, known := c.state.memory[c.key], c.state.attempts.of(c.action.ID)
+	if !c.state.ending.begun() {
+		m.Interrupt()
+	}
+	if known.starved != nil { // it restarts at once: a backoff would outlast the shortage
+		m.Backoff = 0
+	}
+	if known.stopped = true; c.action.Unhealthy {
+		known.failed = c.action.Why
+	}
+}
+
+// setPaused pauses or unpauses the container, and then calls next.
+func (c containerStop) setPaused(paused bool, next func()) {
+	s, engine, id := c.state, c.state.a.cfg.Runtime, c.action.ID
+	c.try(func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		return engine.PauseContainer(ctx, id, paused)
+	}, func(err error) {
+		s.attempts.of(id).thawed = time.Now()
+		if err == nil || c.canceled() {
+			next()
+			return
+		}
+		s.containerEvent(c.key, v1.EventTypeWarning, "FailedPause", "Error: %v", err)
+		c.delay(next)
+	})
+}
+
+// delay calls next after a pause, so that a failed call of the engine is not repeated at once.
+func (c containerStop) delay(next func()) {
+	c.try(func(ctx context.Context) error {
+		backoff.Sleep(ctx, retryEngine)
+		return nil
+	}, func(error) { next() })
+}
+
+// warn runs the preStop hooks and then stops the container. As in Docker Compose, an order's timeout begins after the hooks.
+func (c containerStop) warn() {
+	grace := c.action.Grace
+	switch c.action.Order {
 	case podoptions.VerbKill:
+		c.signal(grace)
 	case "":
 		deadline := time.Now().Add(grace)
-		w.preStop(ctx, action, deadline)
-		return max(time.Until(deadline), minGrace)
+		c.preStop(grace, func() { c.signal(max(time.Until(deadline), minGrace)) })
 	default:
-		action.Grace = max(grace, plan.PodGrace(w.spec()))
-		w.preStop(ctx, action, time.Now().Add(action.Grace))
-	}
-	return grace
-}
-
-// preStop runs the hooks of a container, once.
-func (w *worker) preStop(ctx context.Context, action plan.Action, deadline time.Time) {
-	pod := w.spec()
-	c := spec.Find(pod, action.Container)
-	if c == nil || action.Grace <= 0 {
-		return
-	}
-	own, more := c.Lifecycle != nil && c.Lifecycle.PreStop != nil, w.lifecycle(c.Name).PreStop
-	if !own && len(more) == 0 {
-		return
-	}
-	w.mu.Lock()
-	m := w.memory[c.Name]
-	ran := m.Warned == action.ID
-	m.Warned = action.ID
-	w.mu.Unlock()
-	if ran {
-		return
-	}
-	hook, cancel := context.WithDeadline(ctx, deadline)
-	defer cancel()
-	var err error
-	if own {
-		err = w.hook(hook, pod, c, action.ID, c.Lifecycle.PreStop)
-	}
-	result := w.runHooks(hook, c.Name, action.ID, more)
-	if ctx.Err() != nil {
-		return
-	}
-	w.mu.Lock()
-	m.PreStop = result
-	w.mu.Unlock()
-	w.kick() // who waits for the stop sees what they have written
-	if err = errors.Join(err, result.Err()); err != nil {
-		w.containerEvent(c.Name, v1.EventTypeWarning, "FailedPreStopHook", "PreStopHook failed: %v", err)
+		c.preStop(max(grace, plan.PodGrace(c.state.pod)), func() { c.signal(grace) })
 	}
 }
 
-// postStart runs the hook; a container whose hook fails is stopped, as in kubelet.
-func (w *worker) postStart(ctx context.Context, pod *v1.Pod, c *v1.Container, id string) {
-	err := w.hook(ctx, pod, c, id, c.Lifecycle.PostStart)
-	if err == nil || ctx.Err() != nil {
+// preStop runs the container's preStop hooks for at most that long, unless they have run, and then calls next.
+func (c containerStop) preStop(timeout time.Duration, next func()) {
+	s, m, container := c.state, c.state.memory[c.key], spec.Find(c.state.pod, c.key)
+	var own *v1.LifecycleHandler
+	if container != nil && container.Lifecycle != nil {
+		own = container.Lifecycle.PreStop
+	}
+	more := m.Options.PreStop
+	if container == nil || timeout <= 0 || own == nil && len(more) == 0 || m.Warned == c.action.ID {
+		next()
 		return
 	}
-	w.containerEvent(c.Name, v1.EventTypeWarning, "FailedPostStartHook", "PostStartHook failed: %v", err)
-	w.mu.Lock()
-	w.container(id).unhealthy = "FailedPostStartHook"
-	w.mu.Unlock()
-}
-
-// hook runs one lifecycle handler until it ends or ctx does.
-func (w *worker) hook(ctx context.Context, pod *v1.Pod, c *v1.Container, id string, h *v1.LifecycleHandler) error {
-	switch {
-	case h.Exec != nil:
-		code, output, err := w.exec(ctx, id, h.Exec.Command, 0)
-		if err != nil {
-			return err
+	m.Warned = c.action.ID
+	hooks := s.hooks(container, c.action.ID)
+	c.run(func(ctx context.Context) (podoptions.HookResult, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		ownErr := hooks.handle(ctx, own)
+		result, err := hooks.runAll(ctx, more)
+		return result, errors.Join(ownErr, err)
+	}, func(result podoptions.HookResult, err error) {
+		if !c.canceled() {
+			m.PreStop = result
+			s.requestStep() // so that a user who waits for the stop sees the hooks' output
+			if err != nil {
+				s.containerEvent(c.key, v1.EventTypeWarning, "FailedPreStopHook", "PreStopHook failed: %v", err)
+			}
 		}
-		if code != 0 {
-			return fmt.Errorf("command %q exited with %d: %s", h.Exec.Command, code, bytes.TrimSpace(output))
-		}
-		return nil
-	case h.HTTPGet != nil:
-		return w.a.prober.HTTPGet(ctx, c, w.podIP(), h.HTTPGet)
-	case h.Sleep != nil:
-		backoff.Sleep(ctx, time.Duration(h.Sleep.Seconds)*time.Second)
-		return nil
-	case h.TCPSocket != nil:
-		return fmt.Errorf("tcpSocket is not a lifecycle handler; use exec, httpGet or sleep")
-	}
-	return nil
-}
-
-func (w *worker) podIP() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.setup.podIPs) == 0 {
-		return ""
-	}
-	return w.setup.podIPs[0]
-}
-
-// maxExecOutput is how much output of a probe or hook is kept.
-const maxExecOutput = 10 << 10
-
-// exec runs a command for a probe or hook, for so long at most; 0: until ctx ends.
-func (w *worker) exec(ctx context.Context, id string, command []string, timeout time.Duration) (int, []byte, error) {
-	var out limited
-	code, err := w.a.cfg.Runtime.Exec(ctx, id, runtime.ExecOptions{
-		Command: command, Timeout: timeout, ReferencePrefix: podoptions.SecretPrefix,
-		Streams: runtime.Streams{Stdout: &out, Stderr: &out},
+		next()
 	})
-	return code, out.bytes(), err
+}
+
+// signal sends the stop signal, and kills the container after the grace period. The engine is then asked how it ended.
+func (c containerStop) signal(grace time.Duration) {
+	s, engine, id := c.state, c.state.a.cfg.Runtime, c.action.ID
+	if c.canceled() {
+		s.view.markDirty()
+		return
+	}
+	c.try(func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, grace+engineSlack)
+		defer cancel()
+		return engine.StopContainer(ctx, id, grace)
+	}, func(err error) {
+		if err == nil || c.canceled() {
+			s.view.markDirty()
+			return
+		}
+		s.warn("stop container", "container", c.key, "err", err)
+		s.containerEvent(c.key, v1.EventTypeWarning, "FailedKillPod", "error killing container: %v", err)
+		c.delay(s.view.markDirty)
+	})
 }

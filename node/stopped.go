@@ -50,29 +50,25 @@ func (a *Agent) stopped(mux *http.ServeMux) {
 	})
 }
 
-// holder returns the one that has the files and the log of a container which has run, but not in the pod's present
+// holder returns the container that keeps the files and the log of a container which has run, but not in the pod's present
 // sandbox. It waits while they move there.
 func (w *worker) holder(name string) (_ runtime.Container, found bool) {
 	ctx, cancel := context.WithTimeout(w.ctx, holderTimeout)
 	defer cancel()
-	for {
-		w.mu.Lock()
-		pod, m, whole, actual := w.pod, w.memory[name], w.busy[""], plan.Newest(w.view.sandbox, name)
-		held := m != nil && (m.Attempt >= 0 || m.Halted()) && (actual == nil || actual.State == runtime.Created)
-		w.mu.Unlock()
-		if whole != nil && whole.Kind == plan.RemoveSandbox && backoff.Sleep(ctx, 20*time.Millisecond) {
-			continue
-		}
-		if !held || !w.a.layers.Keeps(pod, name) {
-			return runtime.Container{}, false
-		}
-		for _, uid := range append([]types.UID{pod.UID}, keptlayers.On(w.a.cfg.Name, pod.Annotations)...) {
-			if holder, found, err := w.a.layers.Holder(ctx, pod.Namespace, uid, name); err != nil {
-				w.a.log.Warn("look for the log of an earlier run", "pod", w.name(), "container", name, "err", err)
-			} else if found {
-				return holder, true
-			}
-		}
+	snap := w.snapshot()
+	for snap.podTask == plan.RemoveSandbox && backoff.Sleep(ctx, 20*time.Millisecond) {
+		snap = w.snapshot()
+	}
+	a, pod, c, actual := snap.a, snap.pod, snap.containers[name], snap.newest(name)
+	if !c.created && !c.halted || actual != nil && actual.State != runtime.Created || !a.layers.Keeps(pod, name) {
 		return runtime.Container{}, false
 	}
+	for _, uid := range append([]types.UID{pod.UID}, keptlayers.On(a.cfg.Name, pod.Annotations)...) {
+		if holder, found, err := a.layers.Holder(ctx, pod.Namespace, uid, name); err != nil {
+			snap.warn("look for the log of an earlier run", "container", name, "err", err)
+		} else if found {
+			return holder, true
+		}
+	}
+	return runtime.Container{}, false
 }

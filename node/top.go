@@ -14,7 +14,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/internal/printable"
-	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -22,14 +21,14 @@ import (
 const maxCommandLine = 4096
 
 // onContainer answers with what f returns of the container that the path names, as JSON.
-func (a *Agent) onContainer(f func(ctx context.Context, w *worker, name string, query url.Values) (any, error)) http.HandlerFunc {
+func (a *Agent) onContainer(f func(ctx context.Context, snap *snapshot, name string, query url.Values) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		pod := streams{a}.find(r.PathValue("namespace"), r.PathValue("pod"))
 		if pod == nil {
 			http.Error(w, fmt.Sprintf("pod %q is not on this peer", r.PathValue("pod")), http.StatusNotFound)
 			return
 		}
-		answer, err := f(r.Context(), pod, r.PathValue("container"), r.URL.Query())
+		answer, err := f(r.Context(), pod.snapshot(), r.PathValue("container"), r.URL.Query())
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusConflict)
 			return
@@ -42,20 +41,16 @@ func (a *Agent) onContainer(f func(ctx context.Context, w *worker, name string, 
 }
 
 // top returns the processes of a container, as a [dockerwire.Top].
-func top(ctx context.Context, w *worker, name string, _ url.Values) (any, error) {
-	lister, has := w.a.cfg.Runtime.(runtime.Processes)
+func top(ctx context.Context, snap *snapshot, name string, _ url.Values) (any, error) {
+	lister, has := snap.a.cfg.Runtime.(runtime.Processes)
 	if !has {
 		return nil, errors.New("the container runtime cannot list processes")
 	}
-	w.mu.Lock()
-	actual := plan.Newest(w.view.sandbox, name)
+	actual := snap.newest(name)
 	if actual == nil || actual.State != runtime.Running {
-		w.mu.Unlock()
 		return nil, fmt.Errorf("container %s is not running", name)
 	}
-	sandbox, id := *w.view.sandbox, actual.ID
-	w.mu.Unlock()
-	all, err := lister.Processes(ctx, sandbox, id)
+	all, err := lister.Processes(ctx, *snap.sandbox, actual.ID)
 	return topOf(all, time.Now()), err
 }
 

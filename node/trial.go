@@ -53,11 +53,9 @@ func (a *Agent) CannotStart() string {
 }
 
 // doubtMachine has the trial pod run after a start has failed, once until a container of the pod starts again.
-func (w *worker) doubtMachine() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.setup.doubted && w.a.cfg.Trial.Program != nil && w.a.cfg.unfit() == "" && !w.leaseLost() {
-		w.setup.doubted = w.a.node.gate.Doubt()
+func (s *podState) doubtMachine() {
+	if !s.setup.doubted && s.a.cfg.Trial.Program != nil && s.a.cfg.unfit() == "" && !s.leaseLost() {
+		s.setup.doubted = s.a.node.gate.Doubt()
 	}
 }
 
@@ -69,9 +67,7 @@ func (a *Agent) inUse(uid types.UID) bool {
 // runsContainers tells whether a container of any pod is known to run.
 func (a *Agent) runsContainers() bool {
 	return slices.ContainsFunc(a.allWorkers(), func(w *worker) bool {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		s := w.view.sandbox
+		s := w.snapshot().sandbox
 		return s != nil && slices.ContainsFunc(s.Containers, func(c runtime.Container) bool { return c.State == runtime.Running })
 	})
 }
