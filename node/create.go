@@ -42,7 +42,7 @@ func (c creator) preStart(ctx context.Context) error {
 }
 
 func (c creator) awaitLayer(ctx context.Context) error {
-	return c.a.layers.Await(ctx, c.pod, c.container.Name)
+	return c.a.layers.Await(ctx, c.pod, c.options, c.container.Name)
 }
 
 // surroundings are the parts of a pod's state that go into a container's spec. They may change during a long pull.
@@ -62,7 +62,7 @@ func (c creator) translate(ctx context.Context, in surroundings) (runtime.Contai
 	if err != nil {
 		return runtime.ContainerSpec{}, err
 	}
-	mounting, mountsFor := c.a.plugins.dir.Redirect(c.pod), mounts.For{Attempt: c.attempt, Env: env, Images: c.mounted}
+	mounting, mountsFor := c.a.plugins.dir.Redirect(c.pod), mounts.For{Options: c.options, Attempt: c.attempt, Env: env, Images: c.mounted}
 	if spec.OwnUsers(c.pod) && in.sandbox != nil {
 		mountsFor.Users = fmt.Sprintf("/proc/%d/ns/user", in.sandbox.PID)
 	}
@@ -138,7 +138,7 @@ func (c creator) removeLeftover(ctx context.Context) error {
 		if have.State != runtime.Created || !have.Started.IsZero() {
 			return errAlreadyStarted
 		}
-		c.reportLayer(c.a.layers.Hold(ctx, c.pod, []runtime.Container{have}, false))
+		c.reportLayer(c.a.layers.Hold(ctx, c.pod, c.options, []runtime.Container{have}, false))
 		return c.a.cfg.Runtime.RemoveContainer(ctx, have.ID)
 	}
 	return nil

@@ -46,6 +46,9 @@ func (t sandboxTask) setupVolumes() {
 func setupVolumes(ctx context.Context, snap *snapshot, podIPs []string) (renewAt time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	if snap.optionsErr != nil {
+		return time.Time{}, snap.optionsErr
+	}
 	a := snap.a
 	pod, err := a.plugins.mounting(snap.pod)
 	if err != nil {

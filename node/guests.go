@@ -32,7 +32,7 @@ var errOrphaned = errors.New("the container whose network it joins has ended")
 
 // offer is the network of a pod that runs a container, for its guests: see [podoptions.Sandbox.NetworkOf].
 type offer struct {
-	pod     *v1.Pod
+	podContext
 	sandbox *runtime.Sandbox
 	ips     []string
 	// starting: a health check of the pod has no verdict yet, so a VPN may not have raised its firewall.
@@ -56,7 +56,7 @@ func (s *podState) share() {
 			concerned = s.a.allWorkers() // the pod that it has joined may have ended while no daemon ran
 		}
 	case s.view.running() && s.setup.attached && !s.setup.unplugged && !s.ending.begun() && plan.Runs(s.pod, sandbox):
-		concerned = s.a.sharing.noteOffer(s.pod.UID, &offer{s.pod, sandbox, s.setup.podIPs, s.checkPending()})
+		concerned = s.a.sharing.noteOffer(s.pod.UID, &offer{s.podContext, sandbox, s.setup.podIPs, s.checkPending()})
 	default:
 		concerned = s.a.sharing.noteOffer(s.pod.UID, nil)
 	}
@@ -212,7 +212,7 @@ func (s *sharing) join(sandbox *runtime.SandboxSpec, guest podContext) (err erro
 	}
 	sandbox.NetworkOf, sandbox.Labels[labelJoined] = o.sandbox, o.sandbox.ID
 	if !sandbox.HostUTS {
-		sandbox.Hostname, err = spec.Nodename(o.pod, guest.a.cfg.ClusterDomain)
+		sandbox.Hostname, err = spec.Nodename(o.pod, o.options, guest.a.cfg.ClusterDomain)
 	}
 	return err
 }

@@ -97,17 +97,16 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 		return stream.Container{}, &stream.Error{Status: http.StatusBadRequest,
 			Message: fmt.Sprintf("container %q in pod %q is waiting to start: %s", name, pod, waitingReason(reported))}
 	}
-	of := snap.pod
 	return stream.Container{
 		ID: actual.ID, Running: actual.State == runtime.Running, TTY: c.TTY, Stdin: c.Stdin,
 		Exec: func(command []string) (runtime.ExecOptions, error) {
-			if s.a.cfg.paused(of, time.Now()) {
+			if s.a.cfg.paused(snap.pod, time.Now()) {
 				return runtime.ExecOptions{}, fmt.Errorf("pod %s is paused until its peer has a quorum again: see `rookery status`", pod)
 			}
 			if actual.Paused {
 				return runtime.ExecOptions{}, fmt.Errorf("container %s is paused: unpause it first", name)
 			}
-			run, err := spec.Exec(of, c, command)
+			run, err := spec.Exec(snap.pod, snap.options, c, command)
 			if err == nil && len(run.Command) < len(command) && run.Command[0] == carried.FileTools { // only with options
 				run.Program = s.a.cfg.FileTools
 			}

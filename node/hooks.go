@@ -66,7 +66,7 @@ func (h hooks) runAll(ctx context.Context, list []podoptions.Hook) (result podop
 	const reported = 1000 // bytes of output, which every peer stores
 	var out limited
 	for _, hook := range list {
-		exec, err := spec.Exec(h.pod, h.container, hook.Exec.Command(hook.Command))
+		exec, err := spec.Exec(h.pod, h.options, h.container, hook.Exec.Command(hook.Command))
 		if err == nil {
 			exec.Streams, exec.ReferencePrefix = runtime.Streams{Stdout: &out, Stderr: &out}, podoptions.SecretPrefix
 			result.ExitCode, err = h.a.cfg.Runtime.Exec(ctx, h.id, exec)

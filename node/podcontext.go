@@ -19,8 +19,7 @@ type podContext struct {
 
 // with returns the context of a newer version of the pod. The options are parsed again only if their text has changed.
 func (p podContext) with(pod *v1.Pod) podContext {
-	text, has := pod.Annotations[podoptions.Annotation]
-	if p.pod == nil || !has || text == "" || text != p.pod.Annotations[podoptions.Annotation] {
+	if text := pod.Annotations[podoptions.Annotation]; p.pod == nil || text == "" || text != p.pod.Annotations[podoptions.Annotation] {
 		p.options, p.optionsErr = podoptions.Of(pod.Annotations)
 	}
 	p.pod = pod
@@ -30,10 +29,11 @@ func (p podContext) with(pod *v1.Pod) podContext {
 // isGuest reports whether the pod joins the network of another pod.
 func (p podContext) isGuest() bool { return len(p.options.NetworkOf) > 0 }
 
-// info is what the pod's environment and files may say about the pod and its peer.
+// info returns what the pod's environment and files are made from, beside its spec.
 func (p podContext) info(podIPs []string) spec.PodInfo {
 	return spec.PodInfo{
-		PodIPs: podIPs, HostIPs: p.a.cfg.hostIPs(), Allocatable: p.a.node.allocatable(), Services: p.a.serviceList(),
+		Options: p.options, PodIPs: podIPs, HostIPs: p.a.cfg.hostIPs(),
+		Allocatable: p.a.node.allocatable(), Services: p.a.serviceList(),
 	}
 }
 

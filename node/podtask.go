@@ -135,10 +135,10 @@ func (t sandboxTask) create() {
 
 // sandboxSpec translates the pod into the spec of its next sandbox.
 func (s *podState) sandboxSpec() (runtime.SandboxSpec, error) {
-	wanted, err := spec.Sandbox(s.pod, s.setup.attempt, s.a.cfg.ClusterDomain)
-	if err == nil {
-		err = s.admission.checkOptions(s.podContext)
+	if err := s.admission.checkOptions(s.podContext); err != nil {
+		return runtime.SandboxSpec{}, err
 	}
+	wanted, err := spec.Sandbox(s.pod, s.options, s.setup.attempt, s.a.cfg.ClusterDomain)
 	if err == nil && s.isGuest() {
 		err = s.a.sharing.join(&wanted, s.podContext)
 	}

@@ -96,7 +96,7 @@ func (r *relief) candidates(ctx context.Context, t eviction.Threshold) (all []ev
 			continue
 		}
 		pod := snap.pod
-		keeps := func(c v1.Container) bool { return r.a.layers.Keeps(pod, c.Name) }
+		keeps := func(c v1.Container) bool { return r.a.layers.Keeps(pod, snap.options, c.Name) }
 		c := eviction.Candidate{Pod: pod, KeepsFiles: slices.ContainsFunc(pod.Spec.Containers, keeps)}
 		if !hung { // else it would take as long
 			u, err := snap.meter().usage(ctx, t.OnDisk())

@@ -79,7 +79,7 @@ func (c sandboxCalls) attach(ctx context.Context) (ips []string, err error) {
 		return nil, err
 	}
 	return ips, c.a.mounts.WriteEtc(c.pod, mounts.Etc{
-		Resolver: resolver, Gateways: cfg.gateways(), Sandbox: fmt.Sprint(c.sandbox.ID, "/", c.sandbox.PID),
+		Options: c.options, Resolver: resolver, Gateways: cfg.gateways(), Sandbox: fmt.Sprint(c.sandbox.ID, "/", c.sandbox.PID),
 		PodIPs: ips, ClusterDNS: cfg.ClusterDNS, ClusterDomain: cfg.ClusterDomain,
 		HostHosts: hostFile("/etc/hosts"), HostResolv: machineResolvConf(),
 	})
@@ -91,7 +91,7 @@ func (c sandboxCalls) unplug(context.Context) error { return c.a.cfg.Unplug(stri
 func (c sandboxCalls) remove(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	c.reportLayer(c.a.layers.Hold(ctx, c.pod, c.sandbox.Containers, false))
+	c.reportLayer(c.a.layers.Hold(ctx, c.pod, c.options, c.sandbox.Containers, false))
 	if err := c.leaveLANs(); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (c sandboxCalls) erase(ctx context.Context, keepsLayers, inAPI bool) error 
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if c.sandbox != nil && keepsLayers {
-		c.reportLayer(c.a.layers.Hold(ctx, c.pod, c.sandbox.Containers, inAPI))
+		c.reportLayer(c.a.layers.Hold(ctx, c.pod, c.options, c.sandbox.Containers, inAPI))
 	}
 	if err := c.end(ctx, c.a.cfg.Runtime.RemoveSandbox); err != nil {
 		return err

@@ -216,7 +216,7 @@ func (c *containerStart) noteCreated() {
 
 func (c *containerStart) start() {
 	s := c.state
-	keeps := s.a.layers.Keeps(c.with.pod, c.key)
+	keeps := s.a.layers.Keeps(c.with.pod, c.with.options, c.key)
 	if keeps && s.memory[c.key].Torn(time.Now()) {
 		s.reportLayer(errTorn)
 		keeps = false

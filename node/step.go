@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -197,7 +198,10 @@ func (s *podState) refuse() bool {
 	if s.ending.begun() || s.view.sandbox != nil {
 		return false
 	}
-	reasons := spec.Refused(s.pod)
+	reasons := spec.Refused(s.pod, s.options)
+	if s.optionsErr != nil {
+		reasons = slices.Insert(reasons, 0, s.optionsErr.Error())
+	}
 	for _, reason := range reasons {
 		s.warnOnce("refused "+reason, "Unsupported", "%s", reason)
 	}

@@ -60,7 +60,7 @@ func (w *worker) holder(name string) (_ runtime.Container, found bool) {
 		snap = w.snapshot()
 	}
 	a, pod, c, actual := snap.a, snap.pod, snap.containers[name], snap.newest(name)
-	if !c.created && !c.halted || actual != nil && actual.State != runtime.Created || !a.layers.Keeps(pod, name) {
+	if !c.created && !c.halted || actual != nil && actual.State != runtime.Created || !a.layers.Keeps(pod, snap.options, name) {
 		return runtime.Container{}, false
 	}
 	for _, uid := range append([]types.UID{pod.UID}, keptlayers.On(a.cfg.Name, pod.Annotations)...) {

@@ -53,17 +53,17 @@ type Keeper struct {
 }
 
 // Keeps tells whether a container keeps its layer. In a user namespace, the next pod could have other IDs.
-func (k *Keeper) Keeps(pod *v1.Pod, container string) bool {
-	options, err := podoptions.Of(pod.Annotations) // a pod with invalid ones does not run
-	return err == nil && k.Engine != nil && options.Container(container).Docker && !spec.OwnUsers(pod) &&
+func (k *Keeper) Keeps(pod *v1.Pod, options podoptions.Options, container string) bool {
+	return k.Engine != nil && options.Container(container).Docker && !spec.OwnUsers(pod) &&
 		slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool { return c.Name == container })
 }
 
 // Hold saves the layers of a pod's containers, which are about to be removed. For a terminating pod it does so only
 // if it was evicted, or its workload lists it or cannot be read.
-func (k *Keeper) Hold(ctx context.Context, pod *v1.Pod, containers []runtime.Container, terminating bool) (errs error) {
+func (k *Keeper) Hold(ctx context.Context, pod *v1.Pod, options podoptions.Options, containers []runtime.Container,
+	terminating bool) (errs error) {
 	containers = slices.DeleteFunc(newestFirst(containers), func(c runtime.Container) bool {
-		return !k.Keeps(pod, c.Labels[spec.LabelContainer])
+		return !k.Keeps(pod, options, c.Labels[spec.LabelContainer])
 	})
 	if len(containers) == 0 {
 		return nil
@@ -91,15 +91,19 @@ func (k *Keeper) HoldOrphan(ctx context.Context, of spec.Identity, containers []
 		if slices.Contains(keptlayers.On(k.Peer, heir.Annotations), of.UID) {
 			pod := *heir // it has the same template
 			pod.UID = of.UID
-			return k.Hold(ctx, &pod, containers, false)
+			options, err := podoptions.Of(pod.Annotations)
+			if err != nil {
+				return err
+			}
+			return k.Hold(ctx, &pod, options, containers, false)
 		}
 	}
 	return nil
 }
 
 // Await returns when the pods are gone that terminate here and will leave their layers for this container.
-func (k *Keeper) Await(ctx context.Context, pod *v1.Pod, container string) error {
-	if !k.Keeps(pod, container) {
+func (k *Keeper) Await(ctx context.Context, pod *v1.Pod, options podoptions.Options, container string) error {
+	if !k.Keeps(pod, options, container) {
 		return nil
 	}
 	leaving, grace := keptlayers.On(k.Peer, pod.Annotations), plan.PodGrace(pod)

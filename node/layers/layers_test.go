@@ -49,6 +49,8 @@ func (e *engine) RemoveContainer(context.Context, string) error {
 	return nil
 }
 
+var docker = podoptions.Options{Containers: map[string]*podoptions.Container{"app": {Process: podoptions.Process{Docker: true}}}}
+
 func newPod(uid types.UID) *v1.Pod {
 	return &v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{{Name: "app"}}}, ObjectMeta: metav1.ObjectMeta{
 		Namespace: "shop", UID: uid,
@@ -98,7 +100,7 @@ func TestWhoGetsAHeldLayer(t *testing.T) {
 		row.next(next)
 		first := runtime.Container{ID: "first", Labels: map[string]string{spec.LabelContainer: "app"}}
 		err := errors.Join(pods.Add(next),
-			k.Hold(t.Context(), newPod("old"), []runtime.Container{first}, false),
+			k.Hold(t.Context(), newPod("old"), docker, []runtime.Container{first}, false),
 			k.Sweep(t.Context(), func(pod types.UID, _ string) (bool, bool) { return pod == next.UID, true }),
 			k.Inherit(t.Context(), next, "app", "second", nil))
 		if err != nil || (e.holders != nil) != row.stays || (e.at == "second") != row.gets {
@@ -111,7 +113,7 @@ func TestAHolderIsFoundOnlyByItsOwnNames(t *testing.T) {
 	k, end := Keeper{Engine: &engine{at: "first"}, Namespaces: namespaces{uid: "a"}}, keptlayers.End{ID: "first", ExitCode: 143, Finished: time.Unix(1e9, 0).UTC()}
 	first := runtime.Container{ID: "first", Labels: map[string]string{spec.LabelContainer: "app"},
 		State: runtime.Exited, ExitCode: end.ExitCode, Finished: end.Finished}
-	if err := k.Hold(t.Context(), newPod("old"), []runtime.Container{first}, false); err != nil {
+	if err := k.Hold(t.Context(), newPod("old"), docker, []runtime.Container{first}, false); err != nil {
 		t.Fatal(err)
 	}
 	for _, names := range [][3]string{{"other", "old", "app"}, {"shop", "new", "app"}, {"shop", "old", "db"}} {
@@ -134,7 +136,7 @@ func TestANewNamespaceOfTheSameNameGetsNothing(t *testing.T) {
 				Namespace: "shop", Name: "app", Annotations: map[string]string{keptlayers.Annotation: "old=h1"},
 			}}).AppsV1()}
 		first := runtime.Container{ID: "first", Labels: map[string]string{spec.LabelContainer: "app"}}
-		held := k.Hold(t.Context(), newPod("old"), []runtime.Container{first}, false)
+		held := k.Hold(t.Context(), newPod("old"), docker, []runtime.Container{first}, false)
 		k.Namespaces = namespaces{uid: "present"}
 		_, found, err := k.Holder(t.Context(), "shop", "old", "app")
 		err = errors.Join(held, err, k.Inherit(t.Context(), next, "app", "second", nil),

@@ -21,6 +21,7 @@ import (
 
 // Etc is what the files in a pod's /etc are made from.
 type Etc struct {
+	Options       podoptions.Options
 	PodIPs        []string
 	ClusterDNS    netip.Addr // invalid: the cluster has none
 	ClusterDomain string
@@ -32,8 +33,6 @@ type Etc struct {
 	Gateways []netip.Addr
 	// Sandbox tells the pod's sandbox from its earlier ones.
 	Sandbox string
-
-	options podoptions.Resolver // the pod's
 }
 
 func (m *Manager) etcFile(uid types.UID, name string) string {
@@ -46,23 +45,19 @@ func (m *Manager) WriteEtc(pod *v1.Pod, e Etc) error {
 	if err := os.MkdirAll(filepath.Join(m.PodDir(pod.UID), "etc"), 0o755); err != nil {
 		return fmt.Errorf("create etc: %w", err)
 	}
-	options, err := podoptions.Of(pod.Annotations)
-	if err != nil {
-		return err
-	}
-	e.options = options.Resolver
+	var err error
 	files := map[string]string{"hosts": hosts(pod, e), "resolv.conf": resolvConf(pod, e)}
-	if pod.Spec.HostNetwork || options.HostUTS {
+	if pod.Spec.HostNetwork || e.Options.HostUTS {
 		err = m.writeMachineName(pod.UID)
 	} else {
-		files["hostname"], err = spec.Nodename(pod, e.ClusterDomain)
+		files["hostname"], err = spec.Nodename(pod, e.Options, e.ClusterDomain)
 		files["hostname"] += "\n"
 	}
 	if err != nil {
 		return err
 	}
 	m.resolvers.forget(pod.UID) // so that nothing else writes meanwhile
-	if options.DNS != nil {
+	if e.Options.DNS != nil {
 		err = m.writeEtcOnce(pod.UID, e.Sandbox, files)
 	} else {
 		err = m.writeEtc(pod.UID, files)
@@ -161,19 +156,19 @@ func hosts(pod *v1.Pod, e Etc) string {
 	} else {
 		b.WriteString("# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n" +
 			"fe00::0\tip6-localnet\nfe00::0\tip6-mcastprefix\nfe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n")
-		names := spec.Hostname(pod)
-		if fqdn := spec.FQDN(pod, e.ClusterDomain); fqdn != "" {
+		names := spec.Hostname(pod, e.Options)
+		if fqdn := spec.FQDN(pod, e.Options, e.ClusterDomain); fqdn != "" {
 			names = fqdn + "\t" + names
 		}
-		if e.options.Domain != "" {
-			names = spec.Hostname(pod) + "." + e.options.Domain + "\t" + names
+		if e.Options.Domain != "" {
+			names = spec.Hostname(pod, e.Options) + "." + e.Options.Domain + "\t" + names
 		}
-		for _, ip := range ownAddresses(pod, e) {
+		for _, ip := range ownAddresses(e) {
 			fmt.Fprintf(&b, "%s\t%s\n", ip, names)
 		}
 	}
-	if len(e.options.Hosts) > 0 {
-		b.WriteString("\n" + extraHosts(e.options.Hosts, e.Gateways))
+	if len(e.Options.Hosts) > 0 {
+		b.WriteString("\n" + extraHosts(e.Options.Hosts, e.Gateways))
 	}
 	if len(pod.Spec.HostAliases) > 0 {
 		b.WriteString("\n# Entries added by HostAliases.\n")
@@ -185,8 +180,8 @@ func hosts(pod *v1.Pod, e Etc) string {
 }
 
 // ownAddresses are those of the pod's eth0, which a program tells others when it looks up its host name.
-func ownAddresses(pod *v1.Pod, e Etc) (all []string) {
-	for _, lan := range podoptions.LANs(pod.Annotations) {
+func ownAddresses(e Etc) (all []string) {
+	for _, lan := range e.Options.LANs {
 		for _, addr := range lan.Addrs() {
 			if lan.Interface == "eth0" {
 				all = append(all, addr.String())
@@ -213,8 +208,8 @@ func resolvConf(pod *v1.Pod, e Etc) string {
 		policy = v1.DNSDefault
 	}
 	switch {
-	case e.options.DNS != nil:
-		servers, searches, options = dockerResolver(pod, *e.options.DNS, e)
+	case e.Options.DNS != nil:
+		servers, searches, options = dockerResolver(pod, *e.Options.DNS, e)
 	case policy == v1.DNSNone:
 		servers, searches, options = nil, nil, nil
 	case policy == v1.DNSDefault:

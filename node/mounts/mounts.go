@@ -19,6 +19,7 @@ import (
 
 // For is what mounts are made for.
 type For struct {
+	Options podoptions.Options
 	Attempt int
 	Env     []runtime.EnvVar // serves subPathExpr
 	// Users is a user namespace whose users own the files, as a path; empty: the machine's.
@@ -42,19 +43,15 @@ func (m *Manager) Mounts(pod *v1.Pod, c *v1.Container, in For) ([]runtime.Mount,
 		}
 		defer users.Close()
 	}
-	options, err := podoptions.Of(pod.Annotations)
-	if err != nil {
-		return nil, err
-	}
 	var out []runtime.Mount
 	taken := map[string]bool{}
 	for i := range c.VolumeMounts {
 		vm := &c.VolumeMounts[i]
-		if absent(Find(pod, vm.Name), options.Volume(vm.Name)) {
+		if absent(Find(pod, vm.Name), in.Options.Volume(vm.Name)) {
 			continue
 		}
 		target := filepath.Join(m.stageDir(pod.UID, c.Name), strconv.Itoa(len(out)))
-		mount, err := m.mount(pod, vm, options.Volume(vm.Name), in, users, target)
+		mount, err := m.mount(pod, vm, in.Options.Volume(vm.Name), in, users, target)
 		if err != nil {
 			if vm.SubPath != "" || vm.SubPathExpr != "" {
 				return nil, fmt.Errorf("failed to prepare subPath for volumeMount %q of container %q: %w", vm.Name, c.Name, err)
@@ -71,7 +68,7 @@ func (m *Manager) Mounts(pod *v1.Pod, c *v1.Container, in For) ([]runtime.Mount,
 			out = append(out, runtime.Mount{Source: source, Target: target})
 		}
 	}
-	if options.Container(c.Name).Docker && !taken[dockerEnv] {
+	if in.Options.Container(c.Name).Docker && !taken[dockerEnv] {
 		source, err := m.dockerEnvFile(pod.UID)
 		if err != nil {
 			return nil, err

@@ -14,8 +14,16 @@ const (
 	newRouter = "search lan\nnameserver 192.0.2.1\n"
 )
 
-func behind(router string) Etc {
-	return Etc{ClusterDNS: netip.MustParseAddr("10.43.0.10"), ClusterDomain: "c", Sandbox: "first", HostResolv: []byte(router)}
+func behind(router string, options podoptions.Options) Etc {
+	return Etc{
+		Options: options, ClusterDNS: netip.MustParseAddr("10.43.0.10"), ClusterDomain: "c", Sandbox: "first", HostResolv: []byte(router),
+	}
+}
+
+func optionsOf(t *testing.T, text string) podoptions.Options {
+	options, err := podoptions.Of(map[string]string{podoptions.Annotation: text})
+	must(t, err)
+	return options
 }
 
 func hasText(t *testing.T, path, want string) {
@@ -36,8 +44,8 @@ func TestResolvConfFollowsTheMachine(t *testing.T) {
 	} {
 		t.Run(tt.spec+tt.options, func(t *testing.T) {
 			m, pod := New(t.TempDir(), &issuer{}, nil), podOf(t, tt.spec)
-			pod.Namespace, pod.Annotations = "ns", map[string]string{podoptions.Annotation: tt.options}
-			must(t, m.WriteEtc(pod, behind(oldRouter)), m.ShareEtc("guest", pod.UID))
+			pod.Namespace = "ns"
+			must(t, m.WriteEtc(pod, behind(oldRouter, optionsOf(t, tt.options))), m.ShareEtc("guest", pod.UID))
 			mounted := m.etcFile("guest", "resolv.conf") // like a bind mount, a link stays with the file
 			must(t, m.FollowResolvConf([]byte(newRouter)))
 			hasText(t, mounted, tt.want)
@@ -58,20 +66,20 @@ func TestResolvConfFollowsTheMachine(t *testing.T) {
 func TestOnlyAnUneditedResolvConfFollowsTheMachine(t *testing.T) {
 	const own = "nameserver 127.0.0.1\n"
 	pod := podOf(t, "{hostNetwork: true}")
-	pod.Annotations = map[string]string{podoptions.Annotation: `{"dns": {}}`}
+	options := optionsOf(t, `{"dns": {}}`)
 	for name, change := range map[string]func(*Manager) error{
 		"while the daemon runs":    func(m *Manager) error { return m.FollowResolvConf([]byte(newRouter)) },
-		"while the daemon is away": func(m *Manager) error { return New(m.dir, nil, nil).WriteEtc(pod, behind(newRouter)) },
+		"while the daemon is away": func(m *Manager) error { return New(m.dir, nil, nil).WriteEtc(pod, behind(newRouter, options)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			for found, want := range map[string]string{own: own, oldRouter: newRouter} {
 				m := New(t.TempDir(), &issuer{}, nil)
 				resolv, hosts := m.etcFile(pod.UID, "resolv.conf"), m.etcFile(pod.UID, "hosts")
-				must(t, m.WriteEtc(pod, behind(oldRouter)))
+				must(t, m.WriteEtc(pod, behind(oldRouter, options)))
 				must(t, os.WriteFile(resolv, []byte(found), 0o644), os.WriteFile(hosts, []byte("edited"), 0o644))
 				must(t, change(m))
 				hasText(t, resolv, want)
-				must(t, New(m.dir, nil, nil).WriteEtc(pod, behind(newRouter)))
+				must(t, New(m.dir, nil, nil).WriteEtc(pod, behind(newRouter, options)))
 				hasText(t, resolv, want)
 				hasText(t, hosts, "edited")
 			}

@@ -30,7 +30,7 @@ func TestDockerResolvConf(t *testing.T) {
 		got := resolvConf(&v1.Pod{Spec: tt.spec}, Etc{
 			ClusterDNS: netip.MustParseAddr("10.43.0.10"), Resolver: tt.resolver,
 			HostResolv: []byte("nameserver 192.0.2.1\nsearch lan\noptions ndots:3 edns0\n"),
-			options:    podoptions.Resolver{DNS: &podoptions.DNS{Upstreams: tt.upstreams}},
+			Options:    podoptions.Options{Resolver: podoptions.Resolver{DNS: &podoptions.DNS{Upstreams: tt.upstreams}}},
 		})
 		if got != tt.want {
 			t.Errorf("%s: got\n%swant\n%s", tt.name, got, tt.want)
@@ -41,9 +41,9 @@ func TestDockerResolvConf(t *testing.T) {
 func TestExtraHostsAndDomain(t *testing.T) {
 	got := hosts(&v1.Pod{Spec: v1.PodSpec{Hostname: "mail"}}, Etc{
 		PodIPs: []string{"10.42.0.2"}, Gateways: []netip.Addr{netip.MustParseAddr("fd42::1"), netip.MustParseAddr("10.42.0.1")},
-		options: podoptions.Resolver{
+		Options: podoptions.Options{Resolver: podoptions.Resolver{
 			Domain: "example.org", Hosts: map[string][]string{"my_nas": {"192.0.2.5"}, "machine": {podoptions.HostGateway}},
-		},
+		}},
 	})
 	if want := "10.42.0.2\tmail.example.org\tmail\n\n10.42.0.1\tmachine\n192.0.2.5\tmy_nas\n"; !strings.HasSuffix(got, want) {
 		t.Errorf("got\n%swant it to end in\n%s", got, want)
@@ -53,11 +53,11 @@ func TestExtraHostsAndDomain(t *testing.T) {
 func TestAContainersOwnResolvConfLastsAsLongAsItsSandbox(t *testing.T) {
 	const own = "nameserver 127.0.0.1\n"
 	m, pod := New(t.TempDir(), &issuer{}, nil), podOf(t, "{containers: [{name: vpn}]}")
-	pod.Annotations = map[string]string{podoptions.Annotation: `{"dns": {}}`}
+	options := optionsOf(t, `{"dns": {}}`)
 	path := m.etcFile(pod.UID, "resolv.conf")
-	must(t, m.WriteEtc(pod, Etc{Sandbox: "first"}), os.WriteFile(path, []byte(own), 0o644))
+	must(t, m.WriteEtc(pod, Etc{Options: options, Sandbox: "first"}), os.WriteFile(path, []byte(own), 0o644))
 	for _, sandbox := range []string{"first", "second"} {
-		must(t, m.WriteEtc(pod, Etc{Sandbox: sandbox}))
+		must(t, m.WriteEtc(pod, Etc{Options: options, Sandbox: sandbox}))
 		if got, err := os.ReadFile(path); err != nil || (string(got) == own) != (sandbox == "first") {
 			t.Errorf("the %s sandbox has %q (%v)", sandbox, got, err)
 		}
@@ -69,8 +69,7 @@ func TestAPodWithTheMachinesNameHasItInItsFile(t *testing.T) {
 	must(t, err)
 	for spec, options := range map[string]string{"{hostNetwork: true}": "{}", "{hostname: own}": `{"hostUTS": true}`} {
 		m, pod := New(t.TempDir(), &issuer{}, nil), podOf(t, spec)
-		pod.Annotations = map[string]string{podoptions.Annotation: options}
-		must(t, m.WriteEtc(pod, Etc{}))
+		must(t, m.WriteEtc(pod, Etc{Options: optionsOf(t, options)}))
 		if got, err := os.ReadFile(m.etcFile(pod.UID, "hostname")); err != nil || string(got) != want+"\n" {
 			t.Errorf("%s with %s has %q (%v)", spec, options, got, err)
 		}

@@ -16,11 +16,8 @@ import (
 
 // Seed fills the empty volumes that the pod's options want filled from a container's image. image returns where that is
 // mounted; it is not called if no such volume is empty. Call it after [Manager.Setup], and before [Manager.Mounts].
-func (m *Manager) Seed(ctx context.Context, pod *v1.Pod, container string, image func() (string, error)) error {
-	options, err := podoptions.Of(pod.Annotations)
-	if err != nil {
-		return err
-	}
+func (m *Manager) Seed(ctx context.Context, pod *v1.Pod, options podoptions.Options, container string,
+	image func() (string, error)) error {
 	for i := range pod.Spec.Volumes {
 		v := &pod.Spec.Volumes[i]
 		if path, wanted := options.Volume(v.Name).FromImage[container]; wanted && claimref.Borrowed(v) == "" {

@@ -83,14 +83,10 @@ func (m *Manager) Setup(ctx context.Context, pod *v1.Pod, info spec.PodInfo, src
 	if err := os.MkdirAll(filepath.Join(m.PodDir(pod.UID), "volumes"), 0o700); err != nil {
 		return time.Time{}, fmt.Errorf("create pod directory: %w", err)
 	}
-	options, err := podoptions.Of(pod.Annotations)
-	if err != nil {
-		return time.Time{}, err
-	}
 	var errs []error
 	for i := range pod.Spec.Volumes {
 		v := &pod.Spec.Volumes[i]
-		due, err := m.setup(ctx, pod, v, options.Volume(v.Name), info, src)
+		due, err := m.setup(ctx, pod, v, info.Options.Volume(v.Name), info, src)
 		if err == nil && (v.EmptyDir != nil || projected(v)) {
 			err = m.labelNew(ctx, m.volumeDir(pod.UID, v.Name))
 		}

@@ -63,10 +63,8 @@ func Container(pod *v1.Pod, c *v1.Container, in Input, src Sources) (runtime.Con
 		out.StopSignal = string(*c.Lifecycle.StopSignal)
 	}
 	applyResources(&out, pod, c, in.MemoryCapacity)
-	options, err := processOptions(pod, c)
-	if err == nil {
-		err = applySecurity(&out, pod, c, in, options.User)
-	}
+	options := in.Info.Options.Container(c.Name).Process
+	err = applySecurity(&out, pod, c, in, options.User)
 	if err == nil {
 		err = applyOptions(&out, pod, options, in.Image)
 	}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/kubernetes/pkg/kubelet/envvars"
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/spec/expand"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
@@ -30,8 +31,9 @@ type Sources interface {
 	TrustBundles(of *v1.ClusterTrustBundleProjection) ([]certificatesv1.ClusterTrustBundle, error)
 }
 
-// PodInfo is what the downward API can tell about a pod beside its spec.
+// PodInfo is what is known about a pod beside its spec.
 type PodInfo struct {
+	Options         podoptions.Options
 	PodIPs, HostIPs []string
 	Allocatable     v1.ResourceList  // stands in for limits that are not set
 	Services        []*v1.Service    // of all namespaces; those that the pod may see are chosen here
@@ -44,10 +46,7 @@ type PodInfo struct {
 // envFrom, then env, a later one winning, with $(VAR) expanded from those before.
 func Env(pod *v1.Pod, c *v1.Container, info PodInfo, src Sources) ([]runtime.EnvVar, error) {
 	values := map[string]string{}
-	options, err := processOptions(pod, c)
-	if err != nil {
-		return nil, err
-	}
+	options := info.Options.Container(c.Name).Process
 	if options.Docker {
 		info.Services = nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -71,11 +72,11 @@ func TestProfiles(t *testing.T) {
 // A hook that Kubernetes' API takes and that nobody runs.
 func TestTCPSocketHooks(t *testing.T) {
 	pod := podOf(t, `{containers: [{name: web, lifecycle: {preStop: {tcpSocket: {port: 80}}}}]}`)
-	if told := Ignored(pod, Host{}); len(told) != 1 || !strings.Contains(told[0], "container web: lifecycle.preStop.tcpSocket has no effect") || Refused(pod) != nil {
-		t.Errorf("told %q, refused %q", told, Refused(pod))
+	if told := Ignored(pod, Host{}); len(told) != 1 || !strings.Contains(told[0], "container web: lifecycle.preStop.tcpSocket has no effect") || Refused(pod, podoptions.Options{}) != nil {
+		t.Errorf("told %q, refused %q", told, Refused(pod, podoptions.Options{}))
 	}
 	pod = podOf(t, `{initContainers: [{name: side, restartPolicy: Always, lifecycle: {postStart: {tcpSocket: {port: 80}}}}], containers: [{name: web}]}`)
-	if refused := Refused(pod); len(refused) != 1 || !strings.Contains(refused[0], "container side: lifecycle.postStart.tcpSocket is not supported") || Ignored(pod, Host{}) != nil {
+	if refused := Refused(pod, podoptions.Options{}); len(refused) != 1 || !strings.Contains(refused[0], "container side: lifecycle.postStart.tcpSocket is not supported") || Ignored(pod, Host{}) != nil {
 		t.Errorf("refused %q, told %q", refused, Ignored(pod, Host{}))
 	}
 }
@@ -110,7 +111,7 @@ func TestNodename(t *testing.T) {
 		{`{hostname: h, setHostnameAsFQDN: true}`, "h"},
 		{`{hostname: ` + strings.Repeat("h", 40) + `, subdomain: sub, setHostnameAsFQDN: true}`, "error: failed to construct FQDN from pod hostname and cluster domain, FQDN " + strings.Repeat("h", 40) + ".sub.shop.svc.cluster.local is too long (64 characters is the max, 67 characters requested)"},
 	} {
-		s, err := Sandbox(podOf(t, tt.pod), 0, "cluster.local")
+		s, err := Sandbox(podOf(t, tt.pod), podoptions.Options{}, 0, "cluster.local")
 		have := s.Hostname
 		if err != nil {
 			have = "error: " + err.Error()

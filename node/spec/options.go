@@ -19,38 +19,27 @@ import (
 
 // optionProblems says what is wrong with a pod's options. Admission has checked them, unless the pod came through a
 // peer of another version.
-func optionProblems(pod *v1.Pod) (problems []string) {
-	options, err := podoptions.Of(pod.Annotations)
-	if err != nil {
-		return []string{err.Error()}
-	}
+func optionProblems(pod *v1.Pod, options podoptions.Options) (problems []string) {
 	for _, err := range options.Validate(nil, &pod.Spec) {
 		problems = append(problems, fmt.Sprintf("annotation %s: %v", podoptions.Annotation, err))
 	}
 	return problems
 }
 
-func processOptions(pod *v1.Pod, c *v1.Container) (podoptions.Process, error) {
-	options, err := podoptions.Of(pod.Annotations)
-	return options.Container(c.Name).Process, err
-}
-
-func applySandboxOptions(s *runtime.SandboxSpec, pod *v1.Pod) error {
-	options, err := podoptions.Of(pod.Annotations)
+func applySandboxOptions(s *runtime.SandboxSpec, options podoptions.Options) {
 	if s.HostUTS = options.HostUTS; s.HostUTS {
 		s.Hostname = ""
 	}
 	if s.Sysctls == nil {
-		s.Sysctls = options.Sysctls
+		s.Sysctls = maps.Clone(options.Sysctls)
 	} else {
 		maps.Copy(s.Sysctls, options.Sysctls)
 	}
-	return err
 }
 
 // applyOptions completes a container whose spec has all that the pod's own fields say, and the option User.
 func applyOptions(out *runtime.ContainerSpec, pod *v1.Pod, o podoptions.Process, image runtime.Image) error {
-	out.GroupNames, out.Umask, out.HostCgroups, out.SeccompText = o.Groups, o.Umask, o.HostCgroups, o.Seccomp
+	out.GroupNames, out.Umask, out.HostCgroups, out.SeccompText = slices.Clone(o.Groups), o.Umask, o.HostCgroups, o.Seccomp
 	out.ProcUnmasked = out.ProcUnmasked || o.UnmaskPaths
 	out.StopSignal = cmp.Or(o.StopSignal, out.StopSignal)
 	out.Init = o.Init && !pod.Spec.HostPID && !isTrue(pod.Spec.ShareProcessNamespace) // else PID 1 is another's
@@ -138,7 +127,7 @@ func applyTmpfs(out *runtime.ContainerSpec, pod *v1.Pod, o podoptions.Process) e
 }
 
 func applyDevices(out *runtime.ContainerSpec, o podoptions.Process) error {
-	out.CDIDevices = o.CDIDevices
+	out.CDIDevices = slices.Clone(o.CDIDevices)
 	for _, d := range o.Devices {
 		out.SharedDevices = append(out.SharedDevices,
 			runtime.Device{Source: d.Path, Target: cmp.Or(d.Target, d.Path), Permissions: cmp.Or(d.Permissions, "rwm")})
@@ -154,15 +143,12 @@ func applyDevices(out *runtime.ContainerSpec, o podoptions.Process) error {
 }
 
 // Exec translates the command of a pods/exec request, which may carry a [podoptions.Exec]. An error is in the user's words.
-func Exec(pod *v1.Pod, c *v1.Container, command []string) (runtime.ExecOptions, error) {
+func Exec(pod *v1.Pod, options podoptions.Options, c *v1.Container, command []string) (runtime.ExecOptions, error) {
 	asked, command, err := podoptions.CutExec(command)
 	if err != nil || asked == nil {
 		return runtime.ExecOptions{Command: command}, err
 	}
-	o, err := processOptions(pod, c)
-	if err != nil {
-		return runtime.ExecOptions{}, err
-	}
+	o := options.Container(c.Name).Process
 	// The right to exec does not by itself include the right to be root: the pod's author has to allow that.
 	if !o.Docker {
 		return runtime.ExecOptions{}, fmt.Errorf("container %s does not let a command choose its user, directory or "+
@@ -171,7 +157,7 @@ func Exec(pod *v1.Pod, c *v1.Container, command []string) (runtime.ExecOptions, 
 	out := runtime.ExecOptions{Command: command, WorkDir: asked.WorkDir, Env: asked.Env}
 	if asked.User != "" {
 		nonRoot := isTrue(securitycontext.DetermineEffectiveSecurityContext(pod, c).RunAsNonRoot)
-		out.User = &runtime.ExecUser{Name: asked.User, Groups: o.Groups, NonRoot: nonRoot}
+		out.User = &runtime.ExecUser{Name: asked.User, Groups: slices.Clone(o.Groups), NonRoot: nonRoot}
 		for _, gid := range podGroups(pod) {
 			out.User.Groups = append(out.User.Groups, strconv.FormatInt(gid, 10))
 		}

@@ -12,10 +12,13 @@ import (
 )
 
 // podWith has one container, "a", with these fields in YAML's flow style and these options.
-func podWith(t *testing.T, fields, options string) (*v1.Pod, *v1.Container) {
+func podWith(t *testing.T, fields, options string) (*v1.Pod, podoptions.Options, *v1.Container) {
 	pod := podOf(t, "containers: [{name: a, "+fields+"}]")
-	pod.Annotations = map[string]string{podoptions.Annotation: `{"containers":{"a":{` + options + `}}}`}
-	return pod, &pod.Spec.Containers[0]
+	parsed, err := podoptions.Of(map[string]string{podoptions.Annotation: `{"containers":{"a":{` + options + `}}}`})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return pod, parsed, &pod.Spec.Containers[0]
 }
 
 func TestContainerOptions(t *testing.T) {
@@ -47,8 +50,8 @@ func TestContainerOptions(t *testing.T) {
 		{options: `"shmSize":9,"tmpfs":{"/dev/shm":"size=1,size=2"}`, want: []string{"Data:[size=2]}]"}},
 		{options: `"devices":[{"path":"/dev/dri"}]`, want: []string{"{Source:/dev/dri Target:/dev/dri Permissions:rwm}"}},
 	} {
-		pod, c := podWith(t, tt.fields, tt.options)
-		out, err := Container(pod, c, Input{Image: tt.image, Info: PodInfo{Services: []*v1.Service{api}}}, objects{})
+		pod, options, c := podWith(t, tt.fields, tt.options)
+		out, err := Container(pod, c, Input{Image: tt.image, Info: PodInfo{Options: options, Services: []*v1.Service{api}}}, objects{})
 		have := fmt.Sprintf("%+v %v", out, err)
 		for _, want := range tt.want {
 			if !strings.Contains(have, want) {
@@ -59,23 +62,21 @@ func TestContainerOptions(t *testing.T) {
 }
 
 func TestInvalidOptionsAreRefused(t *testing.T) {
-	for options, want := range map[string]string{`"later":1`: "unknown field", `"umask":"9"`: "octal"} {
-		pod, _ := podWith(t, "", options)
-		if have := strings.Join(Refused(pod), "; "); !strings.Contains(have, want) {
-			t.Errorf("%s: refused for %q, want %q", options, have, want)
-		}
+	pod, options, _ := podWith(t, "", `"umask":"9"`)
+	if have := strings.Join(Refused(pod, options), "; "); !strings.Contains(have, "octal") {
+		t.Errorf("refused for %q", have)
 	}
 }
 
 func TestExecOptions(t *testing.T) {
 	command := podoptions.Exec{User: "root", WorkDir: "/tmp"}.Command([]string{"id"})
-	pod, c := podWith(t, "", "")
-	if _, err := Exec(pod, c, command); err == nil {
+	pod, options, c := podWith(t, "", "")
+	if _, err := Exec(pod, options, c, command); err == nil {
 		t.Error("a container without the option docker lets a command choose its user")
 	}
-	pod, c = podWith(t, "", `"docker":true,"groups":["video"]`)
+	pod, options, c = podWith(t, "", `"docker":true,"groups":["video"]`)
 	pod.Spec.SecurityContext = &v1.PodSecurityContext{RunAsNonRoot: new(true), FSGroup: new(int64(7))}
-	out, err := Exec(pod, c, command)
+	out, err := Exec(pod, options, c, command)
 	if have := fmt.Sprint(out.Command, out.WorkDir, out.User); err != nil || have != "[id]/tmp&{root [video 7] true}" {
 		t.Errorf("%s, %v", have, err)
 	}

@@ -13,7 +13,7 @@ import (
 // Sandbox translates the parts of a pod that its containers share. nodeName is the
 // host name that a pod in the host's network sees.
 // An error is in the user's words.
-func Sandbox(pod *v1.Pod, attempt int, clusterDomain string) (runtime.SandboxSpec, error) {
+func Sandbox(pod *v1.Pod, options podoptions.Options, attempt int, clusterDomain string) (runtime.SandboxSpec, error) {
 	s := runtime.SandboxSpec{
 		Name:        SandboxName(pod, attempt),
 		Labels:      podLabels(pod),
@@ -27,7 +27,7 @@ func Sandbox(pod *v1.Pod, attempt int, clusterDomain string) (runtime.SandboxSpe
 	}
 	if !pod.Spec.HostNetwork {
 		var err error
-		if s.Hostname, err = Nodename(pod, clusterDomain); err != nil {
+		if s.Hostname, err = Nodename(pod, options, clusterDomain); err != nil {
 			return runtime.SandboxSpec{}, err
 		}
 	}
@@ -38,9 +38,7 @@ func Sandbox(pod *v1.Pod, attempt int, clusterDomain string) (runtime.SandboxSpe
 			s.Sysctls[strings.ReplaceAll(sysctl.Name, "/", ".")] = sysctl.Value
 		}
 	}
-	if err := applySandboxOptions(&s, pod); err != nil {
-		return runtime.SandboxSpec{}, err
-	}
+	applySandboxOptions(&s, options)
 	return s, nil
 }
 
@@ -65,9 +63,9 @@ func Ports(pod *v1.Pod) []v1.ContainerPort {
 const maxHostname = 63
 
 // Hostname is the name that the pod's containers see.
-func Hostname(pod *v1.Pod) string {
+func Hostname(pod *v1.Pod, options podoptions.Options) string {
 	name := pod.Name
-	if options, err := podoptions.Of(pod.Annotations); err == nil && podoptions.IsHostName(options.Hostname) {
+	if podoptions.IsHostName(options.Hostname) {
 		name = options.Hostname
 	} else if pod.Spec.HostnameOverride != nil {
 		name = *pod.Spec.HostnameOverride
@@ -84,10 +82,10 @@ func Hostname(pod *v1.Pod) string {
 const maxNodename = 64
 
 // Nodename is what `hostname` prints in the pod: its full name where it has one and wants that.
-func Nodename(pod *v1.Pod, clusterDomain string) (string, error) {
-	fqdn := FQDN(pod, clusterDomain)
+func Nodename(pod *v1.Pod, options podoptions.Options, clusterDomain string) (string, error) {
+	fqdn := FQDN(pod, options, clusterDomain)
 	if fqdn == "" || !isTrue(pod.Spec.SetHostnameAsFQDN) {
-		return Hostname(pod), nil
+		return Hostname(pod, options), nil
 	}
 	if len(fqdn) > maxNodename {
 		return "", fmt.Errorf("failed to construct FQDN from pod hostname and cluster domain, FQDN %s is too long (%d characters is the max, %d characters requested)", fqdn, maxNodename, len(fqdn))
@@ -96,9 +94,9 @@ func Nodename(pod *v1.Pod, clusterDomain string) (string, error) {
 }
 
 // FQDN is the pod's full name if it has a subdomain, else empty.
-func FQDN(pod *v1.Pod, clusterDomain string) string {
+func FQDN(pod *v1.Pod, options podoptions.Options, clusterDomain string) string {
 	if pod.Spec.Subdomain == "" || pod.Spec.HostnameOverride != nil {
 		return ""
 	}
-	return Hostname(pod) + "." + pod.Spec.Subdomain + "." + pod.Namespace + ".svc." + clusterDomain
+	return Hostname(pod, options) + "." + pod.Spec.Subdomain + "." + pod.Namespace + ".svc." + clusterDomain
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -228,7 +229,7 @@ func TestNames(t *testing.T) {
 		t.Error("a foreign name was understood")
 	}
 	pod.Spec.Hostname = strings.Repeat("x", 62) + "-tail"
-	if h := Hostname(pod); h != strings.Repeat("x", 62) {
+	if h := Hostname(pod, podoptions.Options{}); h != strings.Repeat("x", 62) {
 		t.Errorf("hostname %q", h)
 	}
 }

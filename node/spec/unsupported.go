@@ -7,13 +7,15 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
 // Refused names, in the user's words, what the pod asks for that this peer cannot
 // give and without which the pod would not be what was asked for. Such a pod is
 // not started.
-func Refused(pod *v1.Pod) []string {
-	out := optionProblems(pod)
+func Refused(pod *v1.Pod, options podoptions.Options) []string {
+	out := optionProblems(pod, options)
 	refuse := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	s := pod.Spec
 	if s.OS != nil && s.OS.Name != "" && s.OS.Name != v1.Linux {

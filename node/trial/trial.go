@@ -15,6 +15,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -115,7 +116,7 @@ func (m Machine) name() string {
 }
 
 func (m Machine) runSandbox(ctx context.Context, pod *v1.Pod) (runtime.Sandbox, error) {
-	wanted, err := spec.Sandbox(pod, 0, m.ClusterDomain)
+	wanted, err := spec.Sandbox(pod, podoptions.Options{}, 0, m.ClusterDomain)
 	if err != nil {
 		return runtime.Sandbox{}, err
 	}
