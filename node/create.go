@@ -144,7 +144,8 @@ func (c creator) removeLeftover(ctx context.Context) error {
 	return nil
 }
 
-// start starts the container, with the writable layer of its last run if inherit is set. It returns when the engine was asked.
+// start starts the container, with the writable layer of its last run if inherit is set. It returns the time at
+// which the engine was asked.
 func (c creator) start(ctx context.Context, inherit bool) (began time.Time, err error) {
 	name := c.container.Name
 	if err := c.a.cfg.Logs.Link(c.pod, name, c.id, c.spec.LogPath); err != nil {

@@ -46,7 +46,7 @@ type sharing struct {
 	guests map[*worker]string // the ID of the sandbox that each has joined, if any
 }
 
-// share publishes the state of the pod's network, and has the pods that depend on it take a step.
+// share records the state of the pod's network, and has the pods that depend on it take a step.
 func (s *podState) share() {
 	sandbox := s.view.sandbox
 	var concerned []*worker

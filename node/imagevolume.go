@@ -46,13 +46,9 @@ func (c creator) mountImages(ctx context.Context, finder imageFinder) (imageVolu
 }
 
 // seedVolumes fills the empty volumes that are to begin with the files of the container's image.
-func (c creator) seedVolumes(ctx context.Context) *waiting {
+func (c creator) seedVolumes(ctx context.Context) error {
 	mounted := sync.OnceValues(func() (string, error) { return c.mountImage(ctx, c.container.Image, c.image) })
-	if err := c.a.mounts.Seed(ctx, c.pod, c.options, c.container.Name, mounted); err != nil {
-		c.containerEvent(c.container.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
-		return waitFor("CreateContainerError", err)
-	}
-	return nil
+	return c.a.mounts.Seed(ctx, c.pod, c.options, c.container.Name, mounted)
 }
 
 // mountImage returns the path of an image's files.

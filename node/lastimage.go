@@ -146,7 +146,7 @@ func (f imageFinder) withoutRegistry(ctx context.Context, r request, cause error
 	if !here {
 		var err error
 		if image, err = f.a.images.TakeLast(ctx, r.Use, r.logins); err != nil {
-			return runtime.Image{}, fmt.Errorf("%w; %f. `rookery image load FILE` loads one", cause, err)
+			return runtime.Image{}, fmt.Errorf("%w; %w. `rookery image load FILE` loads one", cause, err)
 		}
 	}
 	if f.loaded(r) && image.ID == r.present.ID {

@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/backoff"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
@@ -27,6 +28,9 @@ type Once interface {
 
 // confirm is a task that looks whether the pod is still this peer's.
 const confirm plan.Kind = "confirm pod"
+
+// confirmAgain is the pause after a failed confirmation. It is short, because a pod that is paused or stopped waits for it.
+const confirmAgain = 200 * time.Millisecond
 
 // RunningOnce are the sandboxes of pods that must not run twice, and whether there are such pods at
 // all; known is false until the agent knows what runs, and once it has ended.
@@ -130,7 +134,10 @@ func (p podContext) checkAssigned(ctx context.Context) error {
 		return p.a.cfg.Client.CoreV1().Pods(p.pod.Namespace).Get(ctx, p.pod.Name, metav1.GetOptions{})
 	})
 	if err == nil && (now.UID != p.pod.UID || now.DeletionTimestamp != nil) {
-		return errors.New("it was replaced") // the informer is about to say so
+		err = errors.New("it was replaced") // the informer is about to say so
+	}
+	if err != nil {
+		backoff.Sleep(ctx, confirmAgain)
 	}
 	return err
 }

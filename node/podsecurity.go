@@ -13,15 +13,12 @@ import (
 func (a *admission) checkOptions(p podContext) error {
 	pod, options := p.pod, p.options
 	text, has := pod.Annotations[podoptions.Annotation]
-	if !has {
-		return nil
+	if !has || p.optionsErr != nil {
+		return p.optionsErr
 	}
 	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(text)))
 	if a.options == digest {
 		return nil
-	}
-	if p.optionsErr != nil {
-		return p.optionsErr
 	}
 	if errs := options.Validate(nil, &pod.Spec); len(errs) > 0 {
 		return fmt.Errorf("annotation %s: %w", podoptions.Annotation, errs.ToAggregate())

@@ -106,7 +106,7 @@ func (c sandboxCalls) stop(ctx context.Context) error {
 }
 
 // erase removes all that the pod has on this machine, except for the writable layers if keepsLayers is set. inAPI is whether
-// the API still has the pod: if not, its eviction may have been missed.
+// the API still has the pod. If not, its eviction may have been missed, so its layers are kept in any case.
 func (c sandboxCalls) erase(ctx context.Context, keepsLayers, inAPI bool) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()

@@ -87,7 +87,7 @@ func (c *containerStart) findImage() {
 				return
 			}
 			c.with.image, c.state.ran[wanted.Image] = image, image.ID
-			c.prepareVolumes()
+			c.mountImages()
 		})
 }
 
@@ -97,18 +97,23 @@ func (c *containerStart) imageFinder() imageFinder {
 	}
 }
 
-func (c *containerStart) prepareVolumes() {
+func (c *containerStart) mountImages() {
 	with, finder := c.with, c.imageFinder()
-	c.run(func(ctx context.Context) (imageVolumes, *waiting) {
-		volumes, fault := with.mountImages(ctx, finder)
-		if fault == nil {
-			fault = with.seedVolumes(ctx)
-		}
-		return volumes, fault
-	}, func(volumes imageVolumes, fault *waiting) {
-		maps.Copy(c.state.ran, volumes.ids)
-		if c.with.mounted = volumes.paths; fault != nil {
-			c.fail(fault)
+	c.run(func(ctx context.Context) (imageVolumes, *waiting) { return with.mountImages(ctx, finder) },
+		func(volumes imageVolumes, fault *waiting) {
+			maps.Copy(c.state.ran, volumes.ids)
+			if c.with.mounted = volumes.paths; fault != nil {
+				c.fail(fault)
+				return
+			}
+			c.seedVolumes()
+		})
+}
+
+func (c *containerStart) seedVolumes() {
+	c.try(c.with.seedVolumes, func(err error) {
+		if err != nil {
+			c.failAndInspect(waitFor("CreateContainerError", err))
 			return
 		}
 		c.preStart()
@@ -152,7 +157,7 @@ func (c *containerStart) translate() {
 	s := c.state
 	translated := func(wanted runtime.ContainerSpec, err error) {
 		if err != nil {
-			c.engineFailed(waitFor("CreateContainerConfigError", err))
+			c.failAndInspect(waitFor("CreateContainerConfigError", err))
 			return
 		}
 		c.with.spec = wanted
@@ -179,7 +184,7 @@ func (c *containerStart) create() {
 			s.view.markDirty()
 		case err != nil:
 			s.doubtMachine()
-			c.engineFailed(waitFor("CreateContainerError", err))
+			c.failAndInspect(waitFor("CreateContainerError", err))
 		default:
 			c.with.id = id
 			c.noteCreated()
@@ -256,7 +261,7 @@ func (c *containerStart) startFailed(err error) {
 			m.Interrupt()
 		}
 	}
-	c.engineFailed(fault)
+	c.failAndInspect(fault)
 }
 
 func (c *containerStart) prune() {
@@ -314,8 +319,8 @@ func (c *containerStart) hookFailed(err error) bool {
 	return true
 }
 
-// engineFailed is [containerStart.fail] for a failure after which the engine has to be asked what exists.
-func (c *containerStart) engineFailed(fault *waiting) {
+// failAndInspect is [containerStart.fail] that also records an event, and has the next step inspect the sandbox.
+func (c *containerStart) failAndInspect(fault *waiting) {
 	c.state.containerEvent(c.key, v1.EventTypeWarning, "Failed", "Error: %v", fault.cause)
 	c.state.view.markDirty()
 	c.fail(fault)

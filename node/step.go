@@ -13,7 +13,8 @@ import (
 // retryEngine is when an engine that did not answer is asked again. Its events, or its return, usually come sooner.
 const retryEngine = 5 * time.Second
 
-// step inspects the sandbox, decides, starts the tasks, and reports. It waits only for the inspection and for the state file.
+// step inspects the sandbox, decides, starts the tasks, and reports. It waits for the inspection and for the state file. Only
+// the admission of a pod that does not match its Node blocks the owner, while it reads the Node again.
 func (s *podState) step() {
 	s.reportGone()
 	if !s.look() {

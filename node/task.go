@@ -66,7 +66,7 @@ func (t *task) endPhase() {
 	}
 }
 
-// canceled reports whether the task was canceled, because the pod or the daemon ends. Its failure is then not reported.
+// canceled reports whether the task was canceled, as when the pod or the daemon ends. Its failure is then not reported.
 func (t *task) canceled() bool { return t.ctx.Err() != nil }
 
 // kind returns the kind of the task with that key; empty: there is none.

@@ -62,7 +62,8 @@ func (w *worker) send(change func(*podState)) bool {
 	return true
 }
 
-// call is [worker.send], and returns when snapshots show the change. The owner of a pod must not call it.
+// call is [worker.send], and returns when snapshots show the change. Once the agent has stopped, it returns without
+// applying the change. The owner of a pod must not call it.
 func (w *worker) call(change func(*podState)) {
 	done := make(chan struct{})
 	queued := w.send(func(s *podState) {
