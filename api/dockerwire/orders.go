@@ -9,13 +9,13 @@ import (
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
-// OrderPath is where a [OrderRequest] is posted. It takes the right to create that subresource.
+// OrderPath is where an [OrderRequest] is posted. It takes the right to create that subresource.
 func OrderPath(namespace, pod string, verb podoptions.Verb) string {
 	return path.Join("/api/v1/namespaces", namespace, "pods", pod, string(verb))
 }
 
 // WorkloadOrderPath is [OrderPath] for the verbs start and restart of a Deployment, a DaemonSet or a Job whose containers need new
-// pods. Of a [OrderRequest], only Timeout and UID count, which is the workload's.
+// pods. Of an [OrderRequest], only Timeout and UID count, which is the workload's.
 func WorkloadOrderPath(namespace, kind, name string, verb podoptions.Verb) string {
 	group := "apps"
 	if kind == "Job" {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/admin/bundle"
 	"github.com/rundigitalplatform/rookery/admin/bundle/apply"
-	"github.com/rundigitalplatform/rookery/admin/machines"
+	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cmd/internal/bundlerequest"
 )
 
@@ -37,7 +37,7 @@ func (f *bundleFiles) show(ctx context.Context, plan *apply.Plan) error {
 	fmt.Fprintln(f.out, bundleTitle(f.Info))
 	plan.Show(f.out)
 	part, carried := f.ProgramFor(runtime.GOARCH)
-	if carried && plan.Verified && machines.Newer(f.Version, version) && len(plan.Updates) > 0 {
+	if carried && plan.Verified && cluster.Newer(f.Version, version) && len(plan.Updates) > 0 {
 		f.program = filepath.Join(f.Dir, part.Name)
 	}
 	if f.hasManifests() {

@@ -28,7 +28,7 @@ type groupSource struct {
 	versions map[string][]string // by group; under the list's mu
 }
 
-// groupSource makes another part of the list. In a group, the versions of parts that were made
+// Part makes another part of the list. In a group, the versions of parts that were made
 // before come first.
 func (l *groupList) Part() *groupSource {
 	l.mu.Lock()

@@ -17,7 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/follow"
 )
 
-// fedAlerter is who is fed. [alert.Alerter] is one.
+// fedAlerter receives the feed. [alert.Alerter] implements it.
 type fedAlerter interface {
 	Configure(alert.Objects)
 	Changed()

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/admin/bundle"
-	"github.com/rundigitalplatform/rookery/admin/machines"
 	"github.com/rundigitalplatform/rookery/admin/machines/fleet"
 	"github.com/rundigitalplatform/rookery/cluster"
 )
@@ -92,7 +91,7 @@ func (s Site) planUpdates(ctx context.Context, p *Plan, peers []fleet.Peer) erro
 		}
 	}
 	for _, peer := range peers {
-		if !machines.Newer(p.Version, peer.Version) {
+		if !cluster.Newer(p.Version, peer.Version) {
 			continue
 		}
 		arch, why := "", error(nil)

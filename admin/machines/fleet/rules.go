@@ -4,8 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
-	kube "k8s.io/apimachinery/pkg/util/version"
+	"github.com/rundigitalplatform/rookery/cluster"
 )
 
 // Status is the cluster as the operator's own peer sees it.
@@ -34,7 +35,7 @@ func upgradeOrder(peers []Peer, names []string, version string) ([]string, error
 	for _, p := range peers {
 		switch {
 		case p.Version == version:
-		case newer(p.Version, version):
+		case cluster.Newer(release(p.Version), release(version)):
 			return nil, fmt.Errorf("peer %s has version %s, which is newer than this machine's, %s: "+
 				"run `rookery upgrade` there", p.Name, p.Version, version)
 		case p.Self:
@@ -51,14 +52,10 @@ func upgradeOrder(peers []Peer, names []string, version string) ([]string, error
 	return append(order, leader...), nil
 }
 
-// newer compares releases. Versions that have no number are older than all.
-func newer(a, b string) bool {
-	x, err := kube.ParseGeneric(a)
-	if err != nil {
-		return false
-	}
-	y, err := kube.ParseGeneric(b)
-	return err == nil && y.LessThan(x)
+// release returns a version without its build, so that the builds of one release count as equal.
+func release(version string) string {
+	number, _, _ := strings.Cut(version, "+")
+	return number
 }
 
 // canRestart says why a peer must not be restarted now.

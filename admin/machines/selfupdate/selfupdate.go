@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/admin/bundle"
-	"github.com/rundigitalplatform/rookery/admin/machines"
+	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/internal/durable"
 )
 
@@ -53,7 +53,7 @@ func (p *Program) Accepts(header bundle.Header, keys []bundle.PublicKey) (versio
 	}
 	part, carried := info.ProgramFor(runtime.GOARCH)
 	switch {
-	case !machines.Newer(info.Version, p.Version):
+	case !cluster.Newer(info.Version, p.Version):
 		err = fmt.Errorf("the bundle's version, %s, is not newer than this peer's, %s", info.Version, p.Version)
 	case !carried:
 		err = fmt.Errorf("the bundle has no program for %s: pack it with that among --arch, and without --since", runtime.GOARCH)
