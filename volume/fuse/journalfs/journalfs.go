@@ -36,7 +36,7 @@ type fileSystem struct {
 	names  sync.RWMutex
 	closed bool // guarded by names: the volume's tree may be
 
-	handles sync.Map // descriptors that the kernel has
+	handles sync.Map // the descriptors that the kernel has; a directory's value is its [listing]
 }
 
 // mounter needs a process with the umask 0.

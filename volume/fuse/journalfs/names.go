@@ -193,27 +193,3 @@ func (fs *fileSystem) Readlink(_ <-chan struct{}, in *fuse.InHeader) (target []b
 	})
 	return target, code
 }
-
-func (fs *fileSystem) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	code := fs.Open(cancel, in, out)
-	out.OpenFlags = 0
-	return code
-}
-
-func (fs *fileSystem) ReleaseDir(in *fuse.ReleaseIn) { fs.release(in.Fh) }
-
-// ReadDir has the directory's own offsets. The kernel reads a handle once at a time.
-func (fs *fileSystem) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	if _, err := unix.Seek(int(in.Fh), int64(in.Offset), unix.SEEK_SET); err != nil {
-		return status(err)
-	}
-	entries := make([]byte, in.Size)
-	n, err := unix.Getdents(int(in.Fh), entries)
-	for entries = entries[:max(n, 0)]; len(entries) > 0; {
-		var e fuse.DirEntry
-		if entries = entries[e.Parse(entries):]; !out.AddDirEntry(e) {
-			break
-		}
-	}
-	return status(err)
-}
