@@ -124,6 +124,11 @@ func (d *difference) rewrite(path string, f *os.File, size int64, before *os.Fil
 			from += block
 		}
 		if from >= n {
+			next, err := nextData(offset+piece, size, f, before)
+			if err != nil {
+				return written, err
+			}
+			offset = max(offset, (next/piece-1)*piece)
 			continue
 		}
 		for last := (to - 1) / block * block; bytes.Equal(now[last:to], then[last:to]); last = (to - 1) / block * block {
@@ -136,6 +141,20 @@ func (d *difference) rewrite(path string, f *os.File, size int64, before *os.Fil
 		}
 	}
 	return written, nil
+}
+
+// nextData returns the first offset from an offset on at which one of some files has data, or else end. Reading the holes of a
+// large sparse file would take so long that the transfer counts as stalled.
+func nextData(offset, end int64, files ...*os.File) (int64, error) {
+	for _, f := range files {
+		switch at, err := f.Seek(offset, unix.SEEK_DATA); {
+		case err == nil:
+			end = min(end, at)
+		case !errors.Is(err, unix.ENXIO): // only a hole follows
+			return 0, err
+		}
+	}
+	return end, nil
 }
 
 // lost are the extended attributes that something has no more; nil, and not empty, if others have changed.
