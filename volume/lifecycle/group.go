@@ -11,17 +11,30 @@ func (r *Record) joins() bool {
 	return r.Made && !r.Ending && !r.Awaiting && !r.Frozen && !r.Local
 }
 
-// groups divides all records, as is recorded. Pods make new groups only for the primary that serves them, which has that
-// recorded before they write; and for all, if it is of a version that does not.
+// groups returns the groups of all records. The caller must not change the result.
 func (p *planner) groups() []group {
-	sets := newSets(len(p.records))
+	if p.grouped == nil {
+		p.grouped = p.divide()
+	}
+	return p.grouped
+}
+
+// divide groups the records as they say. Pods form new groups only on the primary that serves them, which records the group
+// before they write, and on every peer for an unwatched volume.
+func (p *planner) divide() []group {
+	sets, first := newSets(len(p.records)), map[string]int{}
 	link := func(names []string, may func(*Record) bool) {
-		for i, name := range names {
-			for _, other := range names[:i] {
-				a, b := p.record(name), p.record(other)
-				if a != nil && b != nil && a.Primary() == b.Primary() && may(a) && may(b) {
-					sets.join(p.index[name], p.index[other])
-				}
+		clear(first) // by primary
+		for _, name := range names {
+			i, exists := p.index[name]
+			if !exists || !may(&p.records[i]) {
+				continue
+			}
+			primary := p.records[i].Primary()
+			if other, has := first[primary]; has {
+				sets.join(other, i)
+			} else {
+				first[primary] = i
 			}
 		}
 	}
@@ -31,7 +44,9 @@ func (p *planner) groups() []group {
 		})
 	}
 	for i := range p.records {
-		link(p.records[i].Group, (*Record).joins)
+		if i == 0 || !slices.Equal(p.records[i].Group, p.records[i-1].Group) { // all members name the same group
+			link(p.records[i].Group, (*Record).joins)
+		}
 	}
 	all := make([]group, len(p.records))
 	for i := range p.records {

@@ -16,7 +16,7 @@ func Place(v *View) []Action {
 		}
 	}
 	// Snapshots come last, and wait for a volume whose copies change: they are to be on the same peers.
-	groups, changing := p.groups(), map[string]bool{}
+	groups, changing := slices.Clone(p.groups()), map[string]bool{}
 	slices.SortStableFunc(groups, func(a, b group) int { return rank(a[0].Frozen) - rank(b[0].Frozen) })
 	for _, g := range groups {
 		if g[0].Frozen && changing[g[0].Source.Name] {

@@ -129,12 +129,19 @@ func (p *planner) needsJournal(g group) bool {
 
 // unserve ends the journals that nobody uses or is about to, whatever has become of their volumes.
 func (p *planner) unserve() {
+	needed := map[string]bool{} // by volume, so that each group is judged once
 	for _, journal := range p.Pods {
 		if journal.Name != Journaling || p.PodsUnknown {
 			continue
 		}
 		name, g := journal.Volumes[0], p.groupOf(journal.Volumes[0])
-		if !p.needsJournal(g) && !slices.ContainsFunc(p.Pods, func(pod Pod) bool {
+		if _, judged := needed[name]; !judged {
+			needs := p.needsJournal(g)
+			for _, r := range g {
+				needed[r.Name] = needs
+			}
+		}
+		if !needed[name] && !slices.ContainsFunc(p.Pods, func(pod Pod) bool {
 			has := slices.Contains(pod.Volumes, name) || g.synchrony() != "" && slices.ContainsFunc(pod.Volumes, g.has)
 			return has && pod.Running && pod.Name != Journaling
 		}) {

@@ -133,6 +133,7 @@ type planner struct {
 	records []Record
 	index   map[string]int  // into records
 	joint   map[string]bool // volumes of a promotion that is not completely written
+	grouped []group         // see [planner.groups]; nil: not computed yet
 	actions []Action
 }
 
