@@ -31,11 +31,11 @@ func (m *mirrored) open() (store *journal.Store, err error) {
 	if store = m.opened(); store != nil {
 		return store, nil
 	}
-	room := m.cfg.LocalRoom
-	if room == nil {
-		room = func() (int64, error) { return math.MaxInt64, nil }
+	space := journal.Space{Journal: m.cfg.LocalRoom, Volume: m.roomFor}
+	if space.Journal == nil {
+		space.Journal = func() (int64, error) { return math.MaxInt64, nil }
 	}
-	if store, err = journal.OpenStore(filepath.Join(m.cfg.Dir, "journal"), room); err != nil {
+	if store, err = journal.OpenStore(filepath.Join(m.cfg.Dir, journal.Dir), space); err != nil {
 		return nil, err
 	}
 	m.mu.Lock()
@@ -129,7 +129,7 @@ func (m *mirrored) receive(w http.ResponseWriter, r *http.Request) error {
 	}
 	store, err := m.open()
 	if err == nil {
-		err = store.Admits()
+		err = store.Admits(volumes)
 	}
 	if errors.Is(err, syscall.ENOSPC) { // so that another peer gets the copy
 		m.remember(func(memory lifecycle.Memories) { memory.Of(volumes[0]).NoRoom = m.now() })

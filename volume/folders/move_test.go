@@ -216,7 +216,7 @@ func (s *site) goOn(want string) {
 			s.Errorf("with %s, the notice leads to\n%s", r.stored, got)
 		}
 	}
-	volume, _, err := s.pools.Newest("photos")
+	volume, _, err := s.pools.Newest(context.Background(), "photos")
 	if s.must(err); volume != "" && s.sh(volume, listing) != want {
 		s.Errorf("with %s, the pool has a volume that is not whole", r.stored)
 	}

@@ -20,7 +20,7 @@ type Offline struct {
 	Machine folder.Machine
 	Program func() (path string, err error) // cmd/mount
 	// Local finds a volume's files on this machine. taken is zero unless they are a copy; dir is "" if there are none.
-	Local func(volume string) (dir string, taken time.Time, err error)
+	Local func(ctx context.Context, volume string) (dir string, taken time.Time, err error)
 	// Withdrawal is for a folder whose files have to be moved. With DiscardSnapshots, that deletes what this machine has of
 	// the user's snapshots and kept data of its volume.
 	Withdrawal       func(volume string) (*pools.Withdrawal, error)
@@ -78,7 +78,7 @@ func (o Offline) one(ctx context.Context, r *record) error {
 // file gives a single file what its service has written, as far as this machine has that.
 func (o Offline) file(ctx context.Context, p place) error {
 	r := p.record
-	dir, _, err := o.Local(r.VolumeName)
+	dir, _, err := o.Local(ctx, r.VolumeName)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (o Offline) release(ctx context.Context, p place, m mount) error {
 	}
 	own := false // the data is this machine's primary
 	if p.record.Phase == covered && !answers(m) {
-		dir, taken, err := o.Local(p.record.VolumeName)
+		dir, taken, err := o.Local(ctx, p.record.VolumeName)
 		d.volume = onDisk{m, dir}
 		switch {
 		case err != nil:

@@ -1,6 +1,7 @@
 package folders
 
 import (
+	"context"
 	"io"
 	"os"
 	"path/filepath"
@@ -19,7 +20,7 @@ func TestOfflineKeepsAFolderWithoutData(t *testing.T) {
 	for _, unreachable := range []error{nil, errFault} {
 		err := Offline{
 			Machine: w.machine, Out: io.Discard, Program: os.Executable,
-			Local: func(string) (string, time.Time, error) { return "", time.Time{}, unreachable },
+			Local: func(context.Context, string) (string, time.Time, error) { return "", time.Time{}, unreachable },
 		}.one(t.Context(), w.record)
 		if err == nil || w.record.Phase != covered || !hasCover(w.record) {
 			t.Errorf("with %v: the error is %v, and the phase %q", unreachable, err, w.record.Phase)
@@ -37,7 +38,7 @@ func TestOfflineFiles(t *testing.T) {
 		t.Helper()
 		w.must(Offline{
 			Machine: w.machine, Out: io.Discard, Program: os.Executable,
-			Local: func(string) (string, time.Time, error) { return w.volume, time.Time{}, nil },
+			Local: func(context.Context, string) (string, time.Time, error) { return w.volume, time.Time{}, nil },
 		}.Release(t.Context()))
 		if got, err := os.ReadFile(r.Path); string(got) != want {
 			t.Errorf("it has %q, %v, want %q", got, err, want)

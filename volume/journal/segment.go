@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -28,7 +29,8 @@ type segment struct {
 	number uint64 // rises with each one
 	salt   uint32
 	header
-	changed bool // it has a change
+	changed bool         // it has a change
+	cost    atomic.Int64 // the sum of [replayCost], of the changes that this process has received
 }
 
 // header is the first frame of a segment.

@@ -3,11 +3,9 @@ package journal
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 )
 
@@ -25,21 +23,8 @@ type session struct {
 	synced  bool       // there has been one
 }
 
-const (
-	// syncEvery is after how many bytes a segment is synced without a barrier, so that none waits for long on a slow disk.
-	syncEvery = 8 << 20
-	// leastRoom is what a session leaves of the disk's room, in bytes.
-	leastRoom = 8 * syncEvery
-)
-
-// Admits says why the store takes no journal now; nil: it does.
-func (s *Store) Admits() error {
-	room, err := s.room()
-	if err == nil && room < leastRoom {
-		err = fmt.Errorf("the disk with %s has no room for the journal: %w", s.dir, syscall.ENOSPC)
-	}
-	return err
-}
+// syncEvery is after how many bytes a segment is synced without a barrier, so that none waits for long on a slow disk.
+const syncEvery = 8 << 20
 
 // Receive keeps the journal of volumes that comes on a connection, until that ends or another one has one of them.
 // It calls ready when earlier sessions have ended: only then may the primary send. It closes the connection.
@@ -93,7 +78,7 @@ func (s *session) run() (err error) {
 			err = errors.Join(err, w.out.Flush(), w.file.Close())
 		}
 	}()
-	in, barrier, asked, checked := NewReader(s.conn), uint64(0), false, 0
+	in, barrier, asked, unsynced, unchecked := NewReader(s.conn), uint64(0), false, 0, int64(0)
 	for err == nil {
 		var f Frame
 		switch f, err = in.Next(); {
@@ -108,8 +93,11 @@ func (s *session) run() (err error) {
 		default:
 			err = s.change(w, f)
 		}
-		if checked += len(f); err == nil && checked >= syncEvery {
-			checked, err = 0, errors.Join(w.sync(), s.store.Admits())
+		if unsynced += len(f); err == nil && unsynced >= syncEvery {
+			unsynced, err = 0, w.sync()
+		}
+		if unchecked += replayCost(f); err == nil && unchecked >= checkEvery {
+			unchecked, err = 0, s.store.Admits(s.volumes)
 		}
 		switch {
 		case err != nil || in.More(): // barriers that have come together share a sync
@@ -149,6 +137,7 @@ func (s *session) change(w *writer, f Frame) error {
 		w.changed = true
 		s.store.mu.Unlock()
 	}
+	w.cost.Add(replayCost(f))
 	return w.append(f)
 }
 

@@ -82,6 +82,23 @@ func (s *step) perform() error {
 	return fmt.Errorf("the operation %d is of a later version: %w", s.Op, errors.ErrUnsupported)
 }
 
+// redo is perform for a replay, which reserves no space: a mirror may lack it, and a snapshot does not carry it either.
+func (s *step) redo() error {
+	if s.Op != Allocate {
+		return s.perform()
+	}
+	if s.Flags&(unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_ZERO_RANGE) != 0 {
+		if err := unix.Fallocate(s.file, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, s.Offset, s.Length); err != nil {
+			return err
+		}
+	}
+	var st unix.Stat_t
+	if err := unix.Fstat(s.file, &st); err != nil || s.Flags&unix.FALLOC_FL_KEEP_SIZE != 0 || st.Size >= s.Offset+s.Length {
+		return err
+	}
+	return unix.Ftruncate(s.file, s.Offset+s.Length)
+}
+
 func (s *step) create(at entry) (err error) {
 	switch mode := s.Attr.Mode; mode & unix.S_IFMT {
 	case unix.S_IFDIR:

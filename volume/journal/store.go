@@ -19,8 +19,8 @@ import (
 // Store has the journals that a peer has received as a mirror. Its methods may be called concurrently, and only
 // [Store.Replay], [Store.Trim] and [Store.Receive] wait for the disk.
 type Store struct {
-	dir  string
-	room func() (int64, error)
+	dir   string
+	space Space
 
 	mu       sync.Mutex
 	segments []*segment // by number
@@ -30,6 +30,9 @@ type Store struct {
 	sessions map[*session]bool
 }
 
+// Dir is the name of a store's directory, beside the replicated volumes of the default pool.
+const Dir = "journal"
+
 const (
 	// A busy session has a segment that grows and one that waits for its successor's snapshot, and needs a third.
 	sparesPerSession = 2
@@ -37,9 +40,9 @@ const (
 	maxSpare = 256 << 20
 )
 
-// OpenStore reads a directory, which need not exist. room is how many bytes more its disk may be given.
-func OpenStore(dir string, room func() (int64, error)) (*Store, error) {
-	s := &Store{dir: dir, room: room, sessions: map[*session]bool{}}
+// OpenStore reads a directory, which need not exist.
+func OpenStore(dir string, space Space) (*Store, error) {
+	s := &Store{dir: dir, space: space, sessions: map[*session]bool{}}
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
@@ -82,14 +85,27 @@ func (s *Store) Has(heads Heads, name string) bool {
 // session first. After an error the directory has a part of them.
 func (s *Store) Replay(ctx context.Context, heads Heads, name, dir string) error {
 	s.end(nil, name)
-	s.mu.Lock()
-	chain := following(s.segments, heads, name)
-	s.mu.Unlock()
 	tree, err := OpenTree(dir)
 	if err != nil {
 		return err
 	}
 	defer tree.Close()
+	if err := s.each(ctx, heads, name, tree.Redo); err != nil {
+		return err
+	}
+	return tree.Sync()
+}
+
+// chain returns the segments with the changes of a volume since its head.
+func (s *Store) chain(heads Heads, name string) []*segment {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return following(s.segments, heads, name)
+}
+
+// each calls do with the changes of a volume since its head, in their order.
+func (s *Store) each(ctx context.Context, heads Heads, name string, do func(*Change) error) error {
+	chain := s.chain(heads, name)
 	for i, seg := range chain {
 		length, err := seg.read(s.dir, func(f Frame) (bool, error) {
 			if f.Kind() != KindChange {
@@ -97,7 +113,7 @@ func (s *Store) Replay(ctx context.Context, heads Heads, name, dir string) error
 			}
 			c, err := ParseChange(f.Payload())
 			if err == nil && c.Volume == name {
-				err = tree.Redo(c)
+				err = do(c)
 			}
 			return true, errors.Join(err, ctx.Err())
 		})
@@ -108,7 +124,7 @@ func (s *Store) Replay(ctx context.Context, heads Heads, name, dir string) error
 				"or delete the file to go on without the writes in it", seg.path(s.dir))
 		}
 	}
-	return tree.Sync()
+	return nil
 }
 
 // Trim says which heads this peer has, durably, and deletes the segments that they have passed. A volume without a head

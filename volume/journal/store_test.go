@@ -34,7 +34,11 @@ func headsOf(text string) Heads {
 }
 
 func open(dir string) *Store {
-	return must(OpenStore(dir, func() (int64, error) { return 1 << 40, nil }))
+	return must(OpenStore(dir, free(1<<40, 1<<40)))
+}
+
+func free(journal, pool int64) Space {
+	return Space{func() (int64, error) { return journal, nil }, func(string) (int64, error) { return pool, nil }}
 }
 
 func keepAll(string) bool { return false }
@@ -188,8 +192,8 @@ func TestDamageBeforeTheEndIsNotReplayedInSilence(t *testing.T) {
 }
 
 func TestAFullDiskTakesNoJournal(t *testing.T) {
-	s := must(OpenStore(t.TempDir(), func() (int64, error) { return 1 << 20, nil }))
-	if err := s.Admits(); !errors.Is(err, syscall.ENOSPC) {
+	s := must(OpenStore(t.TempDir(), free(1<<20, 1<<40)))
+	if err := s.Admits(nil); !errors.Is(err, syscall.ENOSPC) {
 		t.Error(err)
 	}
 }

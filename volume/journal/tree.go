@@ -115,7 +115,7 @@ func (t Tree) Redo(c *Change) error {
 	s, err := t.step(c, NoFile)
 	if err == nil {
 		defer s.close()
-		err = s.perform()
+		err = s.redo()
 	}
 	for err == nil && s.unwritten != nil {
 		c.Offset, c.Data = c.Offset+int64(len(c.Data)), s.unwritten

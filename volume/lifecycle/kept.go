@@ -103,7 +103,7 @@ func (p *planner) leftovers() {
 		case r != nil && !r.Ending || !l.exists() || p.Broken && !l.About.Local:
 		case l.Kept == nil && r == nil:
 			p.do(Action{Kind: Note, Volumes: []string{name}, About: l.About, Kept: orphaned(l)})
-		case l.Kept == nil || l.Kept.Life < 0 || p.needed(name):
+		case l.Kept == nil || l.Kept.Life < 0 || p.needed(name) || p.unproven(l.Kept):
 		case l.Kept.Age >= l.Kept.Life:
 			p.do(Action{Kind: Discard, Volumes: []string{name}})
 		case l.Kept.Reason == Deleted && l.Pool == "" && (l.About.Local && p.Short.Local || !l.About.Local && p.Short.Replicated):
@@ -133,6 +133,13 @@ func orphaned(l Local) *Kept {
 		return &Kept{Reason: Orphaned, Life: -1}
 	}
 	return &Kept{Reason: Orphaned, Life: max(l.About.KeepDeleted, KeepDiverged)}
+}
+
+// unproven reports whether data is left from a synchronous failover that may not have completed. The new primary has all synced
+// writes only after its replay, which a replica in sync proves.
+func (p *planner) unproven(kept *Kept) bool {
+	r := p.record(kept.Of)
+	return kept.Reason == Unsynced && r != nil && !r.Ending && len(r.InSync) == 0 && !(r.Primary() == p.Self && p.whole(group{r}))
 }
 
 // needed tells whether a pod has data of this peer, or a volume is about to begin with it.

@@ -134,6 +134,18 @@ func TestAFailoverReplaysFirst(t *testing.T) {
 	if kept := only(t, Plan(back), Salvage).Kept; kept.Reason != Unsynced || kept.Life < 0 {
 		t.Errorf("the old primary keeps its data as %+v", kept)
 	}
+	for _, inSync := range [][]string{nil, {"h1"}} { // until then the replay may have failed
+		later := pair("h1")
+		later.Records = slices.Clone(promoted)
+		for i := range later.Records {
+			later.Records[i].InSync, later.Records[i].Joint = inSync, nil
+		}
+		kept := &Kept{Reason: Unsynced, Of: "log", Age: KeepDeleted, Life: KeepDeleted}
+		later.Local = map[string]Local{"kept-1": {Entry: Entry{Kept: kept}, Snapshots: []string{"log-c"}}}
+		if discards := slices.ContainsFunc(Plan(later), func(a Action) bool { return a.Kind == Discard }); discards != (inSync != nil) {
+			t.Errorf("with %q in sync, the old data is deleted after a day: %t", inSync, discards)
+		}
+	}
 	for i, r := range promoted {
 		promoted[i] = r.Promoted(Promotion{Epoch: Epoch{Number: 3, Primary: "h3", From: r.Epoch().From}})
 		promoted[i].Joint = nil

@@ -41,7 +41,10 @@ type site struct {
 }
 
 func newSite(t *testing.T) *site {
-	s := &site{T: t, store: must(journal.OpenStore(t.TempDir(), func() (int64, error) { return 1 << 40, nil }))}
+	s := &site{T: t, store: must(journal.OpenStore(t.TempDir(), journal.Space{
+		Journal: func() (int64, error) { return 1 << 40, nil },
+		Volume:  func(string) (int64, error) { return 1 << 40, nil },
+	}))}
 	s.gate = gate.New("/run", func(v *gate.Volume, _ string) (func() error, error) {
 		s.volume = v
 		return func() error { return nil }, nil

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/volume/files/beneath"
+	"github.com/rundigitalplatform/rookery/volume/journal"
 	"github.com/rundigitalplatform/rookery/volume/store/contents"
 	"github.com/rundigitalplatform/rookery/volume/store/pools"
 )
@@ -30,13 +31,14 @@ type Item struct {
 	contents.Volume
 	Pool   string `json:"pool"`   // its directory
 	Target string `json:"target"` // the relative path that its files get
-	// AsOf is when its snapshot was taken, or else when its files were last changed. It and Bytes are set by [Item.Measure].
+	// AsOf is when its snapshot was taken, or else when its files or its journal last changed. It and Bytes are set by [Item.Measure].
 	AsOf  time.Time `json:"asOf,omitzero"`
 	Bytes int64     `json:"bytes"`
 	Fault string    `json:"fault,omitempty"` // why it cannot be read
 
-	dir, beginnings string // see [pools.Reader.Halves]
-	doubt           error  // why a copy would not be whole
+	changes         *journal.Changes // nil: there are none
+	dir, beginnings string           // see [pools.Reader.Halves]
+	doubt           error            // why a copy would not be whole
 }
 
 // Open opens the pools that [pools.Find] finds at a path. overlay is that of [pools.Read]. The caller closes the disk.
@@ -47,7 +49,11 @@ func Open(path string, overlay func() (program string, err error)) (*Disk, error
 	}
 	d := &Disk{Nearby: nearby, Items: []*Item{}}
 	for _, dir := range dirs {
-		d.add(pools.Read(dir, overlay))
+		pool := pools.Read(dir, overlay)
+		for _, other := range dirs { // the default pool has the journal of all
+			pool.AddJournal(other)
+		}
+		d.add(pool)
 	}
 	d.arrange()
 	return d, nil
@@ -56,7 +62,7 @@ func Open(path string, overlay func() (program string, err error)) (*Disk, error
 func (d *Disk) add(pool *pools.Reader) {
 	d.Pools = append(d.Pools, pool)
 	for _, data := range pool.Data {
-		item := &Item{Volume: data.Volume, Pool: pool.Dir, AsOf: data.Taken, dir: data.Dir}
+		item := &Item{Volume: data.Volume, Pool: pool.Dir, AsOf: data.Taken, dir: data.Dir, changes: data.Changes}
 		if data.Err != nil {
 			item.Fault = data.Err.Error()
 		}
@@ -125,6 +131,12 @@ func (item *Item) Measure(ctx context.Context) error {
 		}
 		if err := item.measure(ctx, path); err != nil && ctx.Err() == nil {
 			item.Fault = err.Error()
+		}
+	}
+	if item.changes != nil && item.Fault == "" {
+		// A damaged journal is reported when it is replayed, after the snapshot has been copied.
+		if bytes, last, err := item.changes.Measure(ctx); err == nil {
+			item.Bytes, item.AsOf = item.Bytes+bytes, last
 		}
 	}
 	return ctx.Err()

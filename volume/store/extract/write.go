@@ -96,6 +96,9 @@ func (c *copier) copy(ctx context.Context, to string) error {
 	if err == nil && c.item.beginnings != "" {
 		err = c.join(ctx, source, target)
 	}
+	if err == nil && c.item.changes != nil {
+		err = c.item.changes.Replay(ctx, to)
+	}
 	if err == nil && archive.Staged(to) { // an import into the volume was interrupted
 		err = archive.Settle(to)
 	}

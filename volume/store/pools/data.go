@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/journal"
 	"github.com/rundigitalplatform/rookery/volume/store/contents"
 	"github.com/rundigitalplatform/rookery/volume/store/directory"
 )
@@ -18,6 +19,10 @@ type Data struct {
 	Dir   string    // has its files, or else its newest snapshot
 	Taken time.Time // of that snapshot
 	Err   error     // why it cannot be read
+	// Changes follow the snapshot, and have to be replayed on a copy of it; nil: there are none.
+	Changes *journal.Changes
+
+	snapshot string // its ID
 }
 
 // readable is a store of replicated volumes that is only read.
@@ -78,11 +83,17 @@ func look(store readable, name string) Data {
 		d.Files = true
 		return d
 	}
+	return newestSnapshot(store, name)
+}
+
+// newestSnapshot finds a volume's newest snapshot. Dir is "" if it has none.
+func newestSnapshot(store readable, name string) Data {
+	d := Data{Volume: contents.Volume{Name: name}}
 	all, err := store.Snapshots(name)
 	if d.Err = err; len(all) > 0 {
 		last := all[len(all)-1]
 		d.Dir, d.Err = store.Find(name, last.ID)
-		d.Taken = last.Taken
+		d.Taken, d.snapshot = last.Taken, last.ID
 	}
 	return d
 }

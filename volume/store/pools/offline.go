@@ -1,11 +1,13 @@
 package pools
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
@@ -18,18 +20,55 @@ type Offline struct {
 	Open func(dir string) (Store, error) // opens the store in a directory that exists
 	Log  *slog.Logger
 
-	disks map[string]*disk // by pool
+	disks  map[string]*disk // by pool
+	cloned []Store          // those that may have the volume [replayed]
 }
 
-// Newest returns the directory with a volume's files, or else with its last snapshot and when that was taken. dir is ""
-// if its pool works and has neither. The error is a [volume.ErrPoolAway] if the pool cannot be used.
-func (o *Offline) Newest(name string) (dir string, taken time.Time, err error) {
+// replayed is the name of the clone in which [Offline] replays a journal.
+const replayed = readerPrefix + "journal"
+
+// Newest returns the directory with a volume's files, or else with its replica and the time of that. dir is "" if its pool works
+// and has neither. The directory is valid until the next call. The error is a [volume.ErrPoolAway] if the pool cannot be used.
+func (o *Offline) Newest(ctx context.Context, name string) (dir string, taken time.Time, err error) {
 	store, err := o.store(name)
 	if store == nil {
 		return "", taken, err
 	}
-	data := look(store, name)
-	return data.Dir, data.Taken, data.Err
+	m, err := readMirror(o.Dir)
+	if err != nil {
+		return "", taken, err
+	}
+	data := m.complete(store, look(store, name))
+	if data.Changes == nil || data.Err != nil {
+		return data.Dir, data.Taken, data.Err
+	}
+	if _, taken, err = data.Changes.Measure(ctx); err == nil {
+		dir, err = o.replay(ctx, store, data)
+	}
+	if err != nil {
+		return "", taken, fmt.Errorf("replay the journal of volume %s: %w", name, err)
+	}
+	return dir, taken, nil
+}
+
+// replay replays a replica's changes in a clone, so that the replica stays as the daemon expects it.
+func (o *Offline) replay(ctx context.Context, store Store, data Data) (dir string, err error) {
+	if !slices.Contains(o.cloned, store) {
+		o.cloned = append(o.cloned, store)
+	}
+	if err := store.Remove(ctx, replayed); err != nil {
+		return "", err
+	}
+	if err := store.Clone(ctx, replayed, data.Name, data.snapshot); err != nil {
+		return "", err
+	}
+	if err := store.Restore(ctx, replayed, data.snapshot); err != nil {
+		return "", err
+	}
+	if dir, err = store.Path(replayed); err != nil {
+		return "", err
+	}
+	return dir, data.Changes.Replay(ctx, dir)
 }
 
 // store opens the store of the pool that has a volume; nil: that pool has none.
@@ -74,11 +113,14 @@ func Dirs(dir string) (map[string]string, error) {
 
 // Close closes and unmounts the pools that were opened.
 func (o *Offline) Close() (failed error) {
+	for _, store := range o.cloned {
+		failed = errors.Join(failed, store.Remove(context.Background(), replayed))
+	}
 	for name, d := range o.disks {
 		if err := d.release(0); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("close pool %s: %w", name, err))
 		}
 	}
-	o.disks = nil
+	o.disks, o.cloned = nil, nil
 	return failed
 }

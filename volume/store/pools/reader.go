@@ -57,7 +57,8 @@ type Reader struct {
 	// Mounted: its image is in use, so the files of a primary may change.
 	Mounted bool
 
-	view *btrfs.View
+	view  *btrfs.View
+	store readable // nil: there is none
 }
 
 // Read opens the pool in a directory, as far as it can. overlay is that of [btrfs.OpenView]. The caller closes it.
@@ -68,6 +69,7 @@ func Read(dir string, overlay func() (program string, err error)) *Reader {
 		r.Faults = append(r.Faults, err)
 	}
 	store, unopened := r.open(d, overlay)
+	r.store = store
 	r.Data, err = list(d.local, store)
 	if err := errors.Join(unopened, err); err != nil {
 		r.Faults = append(r.Faults, err)
@@ -77,6 +79,18 @@ func Read(dir string, overlay func() (program string, err error)) *Reader {
 		r.Data[i].Volume = contents.Ledger{}.Describe(data.Volume, r.Table.Find(data.Name), time.Time{})
 	}
 	return r
+}
+
+// AddJournal adds to the pool's replicas the changes that the journal in a pool's directory has for them.
+func (r *Reader) AddJournal(dir string) {
+	m, err := readMirror(dir)
+	if err != nil {
+		r.Faults = append(r.Faults, fmt.Errorf("the replicas of synchronous volumes lack their last writes: %w", err))
+	} else if r.store != nil {
+		for i, data := range r.Data {
+			r.Data[i] = m.complete(r.store, data)
+		}
+	}
 }
 
 // open returns the store of replicated volumes; nil: there is none.
