@@ -122,7 +122,7 @@ type Config struct {
 
 // Version is what /version says.
 type Version struct {
-	// KubernetesVersion is like "v1.37.3". Default: the version
+	// KubernetesVersion is like "v1.37.4". Default: the version
 	// of the Kubernetes packages this was written for.
 	KubernetesVersion string
 	// GitCommit and BuildDate may be empty.
@@ -154,7 +154,7 @@ func (c Config) withDefaults() Config {
 	}
 	setDefault(&c.ConsolePath, "/console/")
 	setDefault(&c.APIPort, 6443)
-	setDefault(&c.KubernetesVersion, "v1.37.3")
+	setDefault(&c.KubernetesVersion, "v1.37.4")
 	setDefault(&c.TolerationSeconds, 5)
 	setDefault(&c.MaxBodyBytes, 3<<20)
 	setDefault(&c.MaxReads, 400)
