@@ -53,7 +53,7 @@ OPERATORS   = $(call long,operators,$(patsubst %,bin/operators/%.tar,controller 
 GATEWAY_IMAGES := $(addprefix gateway-api/echo-basic:,v1.5.1 v1.6.0-dev.2 v1.6.0-dev.3) coredns/coredns:v1.12.2
 GOTESTSUM  := gotest.tools/gotestsum@v1.13.0
 
-NFPM       := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
+NFPM       := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
 ARCHS      ?= amd64 arm64 arm
 PACKAGES   := bin/packages
 FOR        ?= 10m
