@@ -365,7 +365,7 @@ check-console: deps-go lint-console
 lint-console: admin/console/node_modules/.package-lock.json
 	cd admin/console && node_modules/.bin/tsc && node_modules/.bin/eslint --max-warnings 0 .
 
-.PHONY: check-go lint-console
+.PHONY: check-go check-advisories lint-console
 check: check-console check-go
 
 check-go: deps-go
@@ -382,11 +382,15 @@ check-go: deps-go
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	go run ./internal/testing/typecheck arm ./cmd/... # numbers of 32 bits
-# A finding fails; a database out of reach does not, but nobody shall take that for a pass.
-	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
+	@$(MAKE) -s check-advisories
+
+# A finding that the page does not list fails; a database out of reach does not, but nobody shall take that for a pass.
+check-advisories: deps-go
+	@[ -z '$(VULNDB)' ] || { mkdir -p bin; \
+	  out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -db '$(VULNDB)' -scan package -format json ./... 2>&1 >bin/govulncheck.json); rc=$$?; echo "$$out" >&2; }; \
 	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \
 		echo '*** WARNING: the vulnerability database could not be reached: NOTHING was checked for known vulnerabilities ***' >&2; \
-	else exit $$rc; fi
+	else (( rc == 0 )) && go run ./internal/testing/advisories docs/design/advisories.md <bin/govulncheck.json; fi
 
 # How many of the Compose files below CORPUS are taken (docs/design/budgets.md). Docker Compose says which are valid.
 corpus: deps-go
