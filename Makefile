@@ -30,6 +30,8 @@ UNIT        = $(SLOW) $(filter-out $(shell go list $(SLOW)),$(shell go list ./..
   ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry ./test/repo ./test/sim/internal/...
 # The lab tests of `make test`, which show the main job on real Podman.
 MAIN_TESTS := TestSurvivesItsMachine|TestLosingAPeer|TestRolloutFailsNoRequest
+# The simulation's longest seeded tests. They take half of its time, so `make test` leaves them to `make test-extended`.
+SIM_WALKS  := TestWalk|TestNeverTwoHolders
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
 SHORT_LABS := compose faults e2e volumes livedin delivery engine pools blackout halfdead restore manual witness restarts baddays hidden families pressure problems release
@@ -61,7 +63,7 @@ KILLS      ?= 200
 # Where make check learns of vulnerabilities. Empty: there is no way there.
 VULNDB     ?= https://vuln.go.dev
 
-.PHONY: build up down deps deps-test deps-soak deps-go env quick test test-extended main-labs other-labs in-process sim sim-race lab-count corpus unit race unit-race upgrade-test lab-test console-test system-test soak kills month check bench fuzz packages release npm clean
+.PHONY: build up down deps deps-test deps-soak deps-go env quick test test-extended main-labs other-labs in-process sim sim-walks sim-race lab-count corpus unit race unit-race upgrade-test lab-test console-test system-test soak kills month check bench fuzz packages release npm clean
 
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
@@ -129,16 +131,17 @@ deps-go:
 env:
 	@echo "export CGO_ENABLED=0 GOFLAGS='$$GOFLAGS -vet=off'"
 
-# All tests that need no root, as any user. Go's cache answers for the packages that a change does not reach.
+# The tests that need no root, as any user, without the long walks. Go's cache answers for the packages that a change does not reach.
 quick: deps-go bin/gotestsum bin/pebble
-	ROOKERY_SKIP_ROOT=1 FORMAT=pkgname test/run.sh quick ./test/sim $(UNIT) -- $(SHORT) -p 4 -parallel 4 $(TIMEOUT) $(RUN:%=-run='%')
+	ROOKERY_SKIP_ROOT=1 FORMAT=pkgname test/run.sh quick ./test/sim $(UNIT) -- $(SHORT) -p 4 -parallel 4 $(TIMEOUT) \
+	  $(if $(RUN),-run='$(RUN)',-skip='^($(SIM_WALKS))$$')
 
 # It compiles Kubernetes once.
 test: deps-test build in-process main-labs
 	@test/recap.sh
 
 # The rest of what CI runs. It compiles Kubernetes twice more: for the last release, and for the race detector.
-test-extended: deps-test build upgrade-test race other-labs console-test system-test lab-count
+test-extended: deps-test build upgrade-test race sim-walks other-labs console-test system-test lab-count
 	@test/recap.sh
 
 main-labs: build
@@ -153,12 +156,16 @@ upgrade-test: build
 
 # Where one of them waits the other works.
 in-process: deps-go bin/gotestsum
-	$(MAKE) -j2 unit sim
+	$(MAKE) -j2 unit sim SKIP='$(SIM_WALKS)'
+
+sim-walks:
+	$(MAKE) sim RUN='^($(SIM_WALKS))$$$$' TIER=walks
 
 # Whole peers in virtual time (docs/design/simulation.md). SEEDS=7 or SEEDS=100-200 chooses the walks, and STORY=1 prints each.
 sim: TIMEOUT = -timeout $(if $(SHORT),45m,0) # it shares the processor with the unit tests
 sim: deps-go bin/gotestsum
-	FORMAT=$(if $(STORY),standard-verbose,testname) test/run.sh sim ./test/sim -- $(SHORT) -count=1 $(TIMEOUT) $(RUN:%=-run='%')
+	FORMAT=$(if $(STORY),standard-verbose,testname) test/run.sh $(or $(TIER),sim) ./test/sim -- $(SHORT) -count=1 $(TIMEOUT) \
+	  $(RUN:%=-run='%') $(if $(SKIP),-skip='^($(SKIP))$$')
 	@[ $(MAKELEVEL) != 0 ] || grep -q '"Action":"run"' "$${RESULTS:-bin/tests}/sim.json" || { echo 'no test of test/sim matches RUN' >&2; exit 1; }
 
 # That takes too long for each run of the tests, and compiles Kubernetes once more.
