@@ -96,7 +96,8 @@ func (e exited) message(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	var out bytes.Buffer
-	if err := e.a.cfg.Runtime.Logs(ctx, e.container.ID, runtime.LogOptions{Tail: new(int64(fallbackLines))}, &out, &out); err != nil {
+	last := runtime.LogOptions{Tail: new(int64(fallbackLines))}
+	if err := e.a.cfg.Runtime.Logs(ctx, e.container.ID, last, &out, &out); err != nil {
 		e.warn("read log for termination message", "container", e.name, "err", err)
 	}
 	return string(out.Bytes()[max(0, out.Len()-fallbackBytes):])

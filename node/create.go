@@ -62,7 +62,8 @@ func (c creator) translate(ctx context.Context, in surroundings) (runtime.Contai
 	if err != nil {
 		return runtime.ContainerSpec{}, err
 	}
-	mounting, mountsFor := c.a.plugins.dir.Redirect(c.pod), mounts.For{Options: c.options, Attempt: c.attempt, Env: env, Images: c.mounted}
+	mounting := c.a.plugins.dir.Redirect(c.pod)
+	mountsFor := mounts.For{Options: c.options, Attempt: c.attempt, Env: env, Images: c.mounted}
 	if spec.OwnUsers(c.pod) && in.sandbox != nil {
 		mountsFor.Users = fmt.Sprintf("/proc/%d/ns/user", in.sandbox.PID)
 	}

@@ -17,7 +17,8 @@ import (
 
 // evict ends the pod for good: it fails, and only its object remains. It reports false if the pod is already ending.
 // disruption and annotations may be nil.
-func (w *worker) evict(message string, grace time.Duration, disruption *v1.PodCondition, annotations map[string]string) (done bool) {
+func (w *worker) evict(message string, grace time.Duration, disruption *v1.PodCondition,
+	annotations map[string]string) (done bool) {
 	w.call(func(s *podState) {
 		if done = !s.ending.begun() && !w.closed(); done {
 			s.ending.giveUp(evicted, message, grace, disruption)
@@ -35,7 +36,8 @@ func (w *worker) discarded() bool { return w.snapshot().ending.torn == tornRemov
 // restartLargest restarts the container that holds most of the memory or process IDs, in place and with its files, and
 // returns its ID. It returns "" if the container would not start again, or if its memory is that of a volume, which only an
 // eviction frees.
-func (w *worker) restartLargest(ctx context.Context, t eviction.Threshold, why string, grace time.Duration) (id string, err error) {
+func (w *worker) restartLargest(ctx context.Context, t eviction.Threshold, why string,
+	grace time.Duration) (id string, err error) {
 	snap := w.snapshot()
 	counted, err := snap.meter().counters(ctx)
 	if err != nil {

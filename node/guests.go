@@ -135,7 +135,8 @@ func (s *sharing) hasGuests(sandbox string) bool {
 func (s *podState) sharingNow() plan.Sharing {
 	sandbox := s.view.sandbox
 	if !s.isGuest() {
-		return plan.Sharing{Exposed: sandbox != nil && !s.setup.unplugged && s.a.cfg.Unplug != nil && s.a.sharing.hasGuests(sandbox.ID)}
+		return plan.Sharing{Exposed: sandbox != nil && !s.setup.unplugged && s.a.cfg.Unplug != nil &&
+			s.a.sharing.hasGuests(sandbox.ID)}
 	}
 	o := s.a.sharing.offerFor(s.podContext, joinedBy(sandbox))
 	stale := o != nil && sandbox != nil && o.sandbox.ID != joinedBy(sandbox)

@@ -88,7 +88,8 @@ func (f imageFinder) find(ctx context.Context, ref string, policy v1.PullPolicy)
 	}
 	image, fault := f.pull(ctx, r, !present && policy != v1.PullAlways)
 	if fault != nil && len(missing) > 0 && ctx.Err() == nil {
-		f.event(v1.EventTypeWarning, "FailedToRetrieveImagePullSecret", "Unable to retrieve some image pull secrets (%s); attempting to pull the image may not succeed.", strings.Join(missing, ", "))
+		f.event(v1.EventTypeWarning, "FailedToRetrieveImagePullSecret",
+			"Unable to retrieve some image pull secrets (%s); attempting to pull the image may not succeed.", strings.Join(missing, ", "))
 	}
 	return image, fault
 }
@@ -111,7 +112,8 @@ func (f imageFinder) localImage(ctx context.Context, r request) (runtime.Image, 
 	}
 	taken, err := f.a.images.Take(ctx, r.Ref)
 	if err == nil {
-		f.record(v1.EventTypeNormal, "Pulled", "Container image %q was taken from another peer in %v", r.Ref, taken.Took.Truncate(time.Millisecond))
+		f.record(v1.EventTypeNormal, "Pulled", "Container image %q was taken from another peer in %v",
+			r.Ref, taken.Took.Truncate(time.Millisecond))
 		return taken.Image, nil
 	}
 	if ctx.Err() != nil {

@@ -28,7 +28,8 @@ func (c creator) mountImages(ctx context.Context, finder imageFinder) (imageVolu
 		}
 		ref := v.Image.Reference
 		if ref == "" {
-			return out, waitFor("CreateContainerConfigError", fmt.Errorf("volume %q names no image: set volumes[].image.reference", v.Name))
+			return out, waitFor("CreateContainerConfigError",
+				fmt.Errorf("volume %q names no image: set volumes[].image.reference", v.Name))
 		}
 		image, fault := finder.ensure(ctx, ref, v.Image.PullPolicy)
 		if fault != nil {

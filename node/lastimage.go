@@ -158,7 +158,8 @@ func (f imageFinder) withoutRegistry(ctx context.Context, r request, cause error
 }
 
 func (f imageFinder) useLoaded(r request, cause error) runtime.Image {
-	f.record(v1.EventTypeNormal, "Pulled", "Container image %q was loaded on this machine and is used, as it cannot be pulled: %v", r.Ref, cause)
+	f.record(v1.EventTypeNormal, "Pulled",
+		"Container image %q was loaded on this machine and is used, as it cannot be pulled: %v", r.Ref, cause)
 	return r.present
 }
 

@@ -53,7 +53,8 @@ func (all obstacles) noteSetup(t plan.Task, hasSandbox bool, err error, message 
 		delete(all, wholePod)
 		return
 	case errors.As(err, new(volume.UnderWay)):
-		all[wholePod] = podoptions.Obstacle{Message: printable.Cut("waits for its volumes: "+err.Error(), maxObstacle), Since: t.Since}
+		waits := printable.Cut("waits for its volumes: "+err.Error(), maxObstacle)
+		all[wholePod] = podoptions.Obstacle{Message: waits, Since: t.Since}
 		return
 	case t.Kind == plan.SetupVolumes:
 		reason = podoptions.FailedMount

@@ -95,7 +95,8 @@ func (s *podState) fenced() bool {
 		}
 	case s.admission.turn != turn:
 		if s.tasks[wholePod] == nil {
-			s.launchForPod(plan.Task{Kind: confirm}, "FailedSync", "Failed to confirm that the pod is still assigned to this peer: %v",
+			s.launchForPod(plan.Task{Kind: confirm}, "FailedSync",
+				"Failed to confirm that the pod is still assigned to this peer: %v",
 				func(t sandboxTask) { t.confirm(turn) })
 		}
 		return true

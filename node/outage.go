@@ -49,7 +49,8 @@ func (a *Agent) tellNeighbours(pod *v1.Pod) {
 func (all memories) resumeAfterOutage(p podContext) {
 	for name, m := range all {
 		// An end without a container was in the pod that this one replaces.
-		if m.Fate != plan.Stays || m.Halted() || !m.Signalled.IsZero() || m.Ended == nil || m.Ended.ExitCode == 0 || m.Ended.ContainerID == "" {
+		if m.Fate != plan.Stays || m.Halted() || !m.Signalled.IsZero() ||
+			m.Ended == nil || m.Ended.ExitCode == 0 || m.Ended.ContainerID == "" {
 			continue
 		}
 		neighbours, _ := p.a.api.pods.Pods(p.pod.Namespace).List(labels.Everything()) // a cache does not fail

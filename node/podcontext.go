@@ -19,7 +19,8 @@ type podContext struct {
 
 // with returns the context of a newer version of the pod. The options are parsed again only if their text has changed.
 func (p podContext) with(pod *v1.Pod) podContext {
-	if text := pod.Annotations[podoptions.Annotation]; p.pod == nil || text == "" || text != p.pod.Annotations[podoptions.Annotation] {
+	text := pod.Annotations[podoptions.Annotation]
+	if p.pod == nil || text == "" || text != p.pod.Annotations[podoptions.Annotation] {
 		p.options, p.optionsErr = podoptions.Of(pod.Annotations)
 	}
 	p.pod = pod

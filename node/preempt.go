@@ -122,7 +122,8 @@ func (s *podState) preempted() {
 	if s.ending.begun() || s.w.closed() {
 		return
 	}
-	s.ending.giveUp(preempting, message, plan.PodGrace(s.pod), disruptedNow("Pod was preempted by Kubelet to accommodate a critical pod."))
+	s.ending.giveUp(preempting, message, plan.PodGrace(s.pod),
+		disruptedNow("Pod was preempted by Kubelet to accommodate a critical pod."))
 	s.event(v1.EventTypeWarning, preempting, message)
 	s.warn("pod is preempted by a critical one")
 	s.requestStep()

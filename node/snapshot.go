@@ -55,7 +55,8 @@ func (s *podState) publish() {
 	}
 	for name, m := range s.memory {
 		snap.containers[name] = containerSummary{
-			created: m.Attempt >= 0, stays: m.Fate == plan.Stays, halted: m.Halted(), pausing: m.Order.Verb == podoptions.VerbPause,
+			created: m.Attempt >= 0, stays: m.Fate == plan.Stays, halted: m.Halted(),
+			pausing: m.Order.Verb == podoptions.VerbPause,
 		}
 	}
 	for id, known := range s.attempts {

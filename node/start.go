@@ -61,7 +61,8 @@ func (c *containerStart) replug() {
 	}
 	sandboxTask{c.task, func(err error) {
 		if err != nil {
-			c.fail(&waiting{reason: "CreateContainerError", message: "set up the pod's network: " + err.Error(), retry: retryConfig})
+			message := "set up the pod's network: " + err.Error()
+			c.fail(&waiting{reason: "CreateContainerError", message: message, retry: retryConfig})
 			return
 		}
 		c.allocateDevices()
@@ -168,7 +169,8 @@ func (c *containerStart) translate() {
 		return
 	}
 	with, in := c.with, surroundings{
-		sandbox: s.view.sandbox, podIPs: s.setup.podIPs, devices: s.admission.devices[c.key], check: s.memory[c.key].Options.Healthcheck,
+		sandbox: s.view.sandbox, podIPs: s.setup.podIPs, devices: s.admission.devices[c.key],
+		check: s.memory[c.key].Options.Healthcheck,
 	}
 	c.run(func(ctx context.Context) (runtime.ContainerSpec, error) { return with.translate(ctx, in) }, translated)
 }
@@ -354,7 +356,8 @@ func (s *podState) backOffPull(name string, fault *waiting) {
 		return
 	}
 	m.Waiting = &v1.ContainerStateWaiting{
-		Reason: "ImagePullBackOff", Message: fmt.Sprintf("Back-off pulling image %q: ErrImagePull: %s", fault.image, fault.message),
+		Reason:  "ImagePullBackOff",
+		Message: fmt.Sprintf("Back-off pulling image %q: ErrImagePull: %s", fault.image, fault.message),
 	}
 	s.containerEvent(name, v1.EventTypeNormal, "BackOff", "Back-off pulling image %q", fault.image)
 	s.containerEvent(name, v1.EventTypeWarning, "Failed", "Error: ImagePullBackOff")

@@ -38,7 +38,8 @@ func (s *podState) step() {
 	for _, action := range result.Actions {
 		s.act(action)
 	}
-	wake := soonest(result.Wake, s.resizeSandbox(now), s.refreshFiles(now), s.noteOrphaned(in), s.dropAddresses(in), s.nextTimeout(now))
+	wake := soonest(result.Wake, s.resizeSandbox(now), s.refreshFiles(now),
+		s.noteOrphaned(in), s.dropAddresses(in), s.nextTimeout(now))
 	if !usersRead {
 		wake = soonest(wake, now.Add(retryEngine))
 	}

@@ -55,7 +55,8 @@ func (t *task) run[R, E any](work func(context.Context) (R, E), apply func(R, E)
 
 // try is [task.run] for work whose only result is an error.
 func (t *task) try(work func(context.Context) error, apply func(error)) {
-	t.run(func(ctx context.Context) (struct{}, error) { return struct{}{}, work(ctx) }, func(_ struct{}, err error) { apply(err) })
+	t.run(func(ctx context.Context) (struct{}, error) { return struct{}{}, work(ctx) },
+		func(_ struct{}, err error) { apply(err) })
 }
 
 func (t *task) endPhase() {

@@ -40,7 +40,8 @@ func (s *Store) Admits(volumes []string) error {
 		if room, err := s.space.Volume(name); err != nil {
 			return err
 		} else if room < need {
-			return fmt.Errorf("the pool with volume %s lacks %d MiB to replay the journal: %w", name, (need-room)>>20+1, syscall.ENOSPC)
+			return fmt.Errorf("the pool with volume %s lacks %d MiB to replay the journal: %w",
+				name, (need-room)>>20+1, syscall.ENOSPC)
 		}
 	}
 	return nil

@@ -31,7 +31,8 @@ type Item struct {
 	contents.Volume
 	Pool   string `json:"pool"`   // its directory
 	Target string `json:"target"` // the relative path that its files get
-	// AsOf is when its snapshot was taken, or else when its files or its journal last changed. It and Bytes are set by [Item.Measure].
+	// AsOf is when its snapshot was taken, or else when its files or its journal last changed.
+	// It and Bytes are set by [Item.Measure].
 	AsOf  time.Time `json:"asOf,omitzero"`
 	Bytes int64     `json:"bytes"`
 	Fault string    `json:"fault,omitempty"` // why it cannot be read

@@ -18,7 +18,8 @@ type mirror struct {
 // readMirror reads the journal in the directory of a default pool. Other pools have none.
 func readMirror(dir string) (m mirror, err error) {
 	replicated := newDisk(Config{}, "", entry{Dir: dir}).replicatedDir()
-	if m.journal, err = journal.OpenStore(filepath.Join(replicated, journal.Dir), journal.Space{}); err != nil || m.journal.Unused() {
+	m.journal, err = journal.OpenStore(filepath.Join(replicated, journal.Dir), journal.Space{})
+	if err != nil || m.journal.Unused() {
 		return m, err
 	}
 	book, err := ledger.Open(filepath.Join(dir, "ledger.json"))
@@ -39,6 +40,7 @@ func (m mirror) complete(store readable, d Data) Data {
 	if changes == nil {
 		return d
 	}
-	d.Files, d.Dir, d.Taken, d.Err, d.snapshot, d.Changes = false, snapshot.Dir, snapshot.Taken, snapshot.Err, snapshot.snapshot, changes
-	return d
+	snapshot.Volume, snapshot.Changes = d.Volume, changes
+	snapshot.Files = false
+	return snapshot
 }
