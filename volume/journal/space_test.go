@@ -24,6 +24,7 @@ func TestNothingIsConfirmedThatThePoolCannotReplay(t *testing.T) {
 			}
 			synctest.Wait()
 		}
+		synctest.Wait() // the session closes its connection before it leaves the store
 		if confirmed := p.confirmed * 256 << 10; confirmed < spare-checkEvery || confirmed > spare+checkEvery {
 			t.Errorf("%d MiB are confirmed", confirmed>>20)
 		}
