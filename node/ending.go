@@ -85,7 +85,7 @@ func (s *podState) decideHalt(now time.Time) {
 	}
 }
 
-// remove ends a deleted pod. A later deletion can shorten the grace period.
+// remove records that the pod was deleted. Deleting the pod again can only shorten its grace period.
 func (e *ending) remove(grace time.Duration, now time.Time) {
 	if !e.halt.Remove {
 		e.halt.Since, e.halt.Grace = now, grace

@@ -110,12 +110,12 @@ func (s *sharing) forget(w *worker) {
 }
 
 // offerFor returns the network that a guest has joined if that is still offered, else that of the oldest pod; or nil.
-func (s *sharing) offerFor(guest podContext, joined string) (best *offer) {
+func (s *sharing) offerFor(guest *v1.Pod, joined string) (best *offer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, o := range s.offers {
 		switch {
-		case !podoptions.Joins(guest.pod, o.pod):
+		case !podoptions.Joins(guest, o.pod):
 		case o.sandbox.ID == joined:
 			return &o
 		case best == nil || cmp.Or(o.pod.CreationTimestamp.Compare(best.pod.CreationTimestamp.Time), cmp.Compare(o.pod.Name, best.pod.Name)) < 0:
@@ -138,7 +138,7 @@ func (s *podState) sharingNow() plan.Sharing {
 		return plan.Sharing{Exposed: sandbox != nil && !s.setup.unplugged && s.a.cfg.Unplug != nil &&
 			s.a.sharing.hasGuests(sandbox.ID)}
 	}
-	o := s.a.sharing.offerFor(s.podContext, joinedBy(sandbox))
+	o := s.a.sharing.offerFor(s.pod, joinedBy(sandbox))
 	stale := o != nil && sandbox != nil && o.sandbox.ID != joinedBy(sandbox)
 	if stale && o.starting && plan.Runs(s.pod, sandbox) { // it stays cut off: in the new network it could bypass the VPN
 		return plan.Sharing{Orphaned: true}
@@ -195,7 +195,7 @@ func (s *podState) noteOrphaned(in plan.Input) (again time.Time) {
 // attachGuest gives a guest the addresses and the /etc of the pod whose network it has joined.
 func (t sandboxTask) attachGuest() {
 	s, joined := t.state, joinedBy(t.state.view.sandbox)
-	o := s.a.sharing.offerFor(s.podContext, joined)
+	o := s.a.sharing.offerFor(s.pod, joined)
 	if o == nil || o.sandbox.ID != joined {
 		t.done(nil) // the next step waits, or makes another sandbox
 		return
@@ -207,7 +207,7 @@ func (t sandboxTask) attachGuest() {
 
 // join has a guest's new sandbox join the network that is offered to the guest.
 func (s *sharing) join(sandbox *runtime.SandboxSpec, guest podContext) (err error) {
-	o := s.offerFor(guest, "")
+	o := s.offerFor(guest.pod, "")
 	if o == nil {
 		return errOrphaned
 	}

@@ -58,8 +58,8 @@ type shortage struct {
 	want, used, have resource.Quantity
 }
 
-// short is what the pod requests beyond what others leave of have, in the order in which
-// kubelet looks at resources. Called with mu.
+// short returns the resources for which the pod requests more than the other pods leave free. have is the peer's
+// allocatable capacity. The result is in kubelet's order. The caller holds l.mu.
 func (l *ledger) short(pod *v1.Pod, have v1.ResourceList) (short []shortage) {
 	used, others := l.sum(pod.UID)
 	requests := resourcehelper.PodRequests(pod, resourcehelper.PodResourcesOptions{})
@@ -101,7 +101,8 @@ func (s shortage) units() (want, used, have int64) {
 
 func (s shortage) rejection() rejection {
 	want, used, have := s.units()
-	return rejection{outOfPrefix + string(s.name), fmt.Sprintf("Node didn't have enough resource: %s, requested: %d, used: %d, capacity: %d", s.name, want, used, have)}
+	const format = "Node didn't have enough resource: %s, requested: %d, used: %d, capacity: %d"
+	return rejection{outOfPrefix + string(s.name), fmt.Sprintf(format, s.name, want, used, have)}
 }
 
 // sum is what all pods but one have, and how many they are. What one was refused in a resize

@@ -127,7 +127,10 @@ func (r statusReport) addResize(out *v1.PodStatus) {
 	if !r.resizes() {
 		return
 	}
-	next := v1.PodCondition{Type: v1.PodResizeInProgress, Status: v1.ConditionTrue, ObservedGeneration: r.pod.Generation, LastTransitionTime: metav1.NewTime(r.now)}
+	next := v1.PodCondition{
+		Type: v1.PodResizeInProgress, Status: v1.ConditionTrue,
+		ObservedGeneration: r.pod.Generation, LastTransitionTime: metav1.NewTime(r.now),
+	}
 	if room := r.admission.room; room.reason != "" {
 		next.Type, next.Reason, next.Message = v1.PodResizePending, room.reason, room.message
 		r.warnOnce("resize", "Resize"+room.reason, "%s", room.message)

@@ -106,7 +106,7 @@ func (w *worker) receive() {
 	}
 }
 
-// retire reports whether the owner ends, which it does if the queue is empty.
+// retire reports whether the queue is empty. If so, the owner goroutine must return, and the next send starts a new one.
 func (w *worker) retire() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -143,8 +143,8 @@ func (d *difference) rewrite(path string, f *os.File, size int64, before *os.Fil
 	return written, nil
 }
 
-// nextData returns the first offset from an offset on at which one of some files has data, or else end. Reading the holes of a
-// large sparse file would take so long that the transfer counts as stalled.
+// nextData returns the first position at or after offset where any of the files has data, or end if there is none before it.
+// Callers use it to skip holes: reading those of a large sparse file would make the transfer time out.
 func nextData(offset, end int64, files ...*os.File) (int64, error) {
 	for _, f := range files {
 		switch at, err := f.Seek(offset, unix.SEEK_DATA); {
