@@ -16,7 +16,7 @@ type Op byte
 // The operations, and the fields of a [Change] that each reads beside Path.
 const (
 	Create      Op = iota + 1 // Attr.Mode with the type; Other is a symbolic link's target, and Offset a device's number
-	Link                      // Path becomes a name of the file at Other
+	Link                      // Path becomes a name of the file at Other; see [Tree.Record] for a file without a name
 	Remove                    // Flags of unlinkat
 	Rename                    // to Other, with the Flags of renameat2
 	Write                     // Data at Offset

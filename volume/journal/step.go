@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
 // step is a change with what it works on.
@@ -21,7 +23,7 @@ func (t Tree) step(c *Change, file int) (s *step, err error) {
 	s = &step{Change: c, file: file}
 	var names []string
 	switch {
-	case c.Op == Create || c.Op == Remove:
+	case c.Op == Create || c.Op == Remove || c.publishes():
 		names = []string{c.Path}
 	case c.Op == Link || c.Op == Rename:
 		names = []string{c.Path, c.Other}
@@ -57,6 +59,9 @@ func (s *step) perform() error {
 	case Create:
 		return s.create(at[0])
 	case Link:
+		if s.publishes() {
+			return unix.Linkat(unix.AT_FDCWD, beneath.Self(s.file), at[0].dir, at[0].name, unix.AT_SYMLINK_FOLLOW)
+		}
 		return unix.Linkat(at[1].dir, at[1].name, at[0].dir, at[0].name, 0)
 	case Remove:
 		return unix.Unlinkat(at[0].dir, at[0].name, int(s.Flags))
@@ -65,7 +70,7 @@ func (s *step) perform() error {
 	case Write:
 		return s.write()
 	case Truncate:
-		return unix.Truncate(Via(s.file), s.Length)
+		return unix.Truncate(beneath.Self(s.file), s.Length)
 	case Allocate:
 		return s.allocate()
 	case Chown:
@@ -75,9 +80,9 @@ func (s *step) perform() error {
 	case Touch:
 		return touch(s.file, s.Attr.Atime, s.Attr.Mtime)
 	case SetXattr:
-		return unix.Setxattr(Via(s.file), s.Other, s.Data, int(s.Flags))
+		return unix.Setxattr(beneath.Self(s.file), s.Other, s.Data, int(s.Flags))
 	case RemoveXattr:
-		return unix.Removexattr(Via(s.file), s.Other)
+		return unix.Removexattr(beneath.Self(s.file), s.Other)
 	}
 	return fmt.Errorf("the operation %d is of a later version: %w", s.Op, errors.ErrUnsupported)
 }
@@ -145,7 +150,7 @@ func (s *step) chown() error {
 	return unix.Fchownat(s.file, "", int(int32(s.Attr.UID)), int(int32(s.Attr.GID)), unix.AT_EMPTY_PATH)
 }
 
-func (s *step) chmod() error { return unix.Chmod(Via(s.file), s.Attr.Mode&^unix.S_IFMT) }
+func (s *step) chmod() error { return unix.Chmod(beneath.Self(s.file), s.Attr.Mode&^unix.S_IFMT) }
 
 // observe notes what the kernel has chosen.
 func (s *step) observe() (err error) {
@@ -195,7 +200,7 @@ func touch(fd int, atime, mtime Time) error {
 		assign(&times[i].Sec, t.Sec)
 		assign(&times[i].Nsec, t.Nsec)
 	}
-	return unix.UtimesNanoAt(unix.AT_FDCWD, Via(fd), times, 0)
+	return unix.UtimesNanoAt(unix.AT_FDCWD, beneath.Self(fd), times, 0)
 }
 
 // assign sets a field whose width depends on the architecture.

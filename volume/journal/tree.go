@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
 // Tree is the top directory of a volume's files. It follows no symbolic link, and no path leaves it.
@@ -37,6 +37,9 @@ func (t Tree) Sync() error { return unix.Syncfs(t.top) }
 
 // Open returns a descriptor of a file. With O_PATH that may be a symbolic link.
 func (t Tree) Open(name string, flags int) (int, error) {
+	if flags == unix.O_PATH {
+		return beneath.Resolve(t.top, name)
+	}
 	at, err := t.entry(name)
 	if err != nil {
 		return -1, err
@@ -44,9 +47,6 @@ func (t Tree) Open(name string, flags int) (int, error) {
 	defer at.close()
 	return at.open(flags)
 }
-
-// Via is a path of the file that has a descriptor, for calls that take none with O_PATH.
-func Via(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
 
 // entry is a name in an open directory.
 type entry struct {
@@ -65,23 +65,16 @@ func (e entry) close() {
 	}
 }
 
-// entry walks name by name, so a path may have any length.
+// entry opens the directory of a path of any length.
 func (t Tree) entry(name string) (entry, error) {
-	at := entry{dir: t.top}
-	if !path.IsAbs(name) && path.Clean(name) == name && !strings.HasPrefix(name+"/", "../") {
-		for {
-			var more bool
-			if at.name, name, more = strings.Cut(name, "/"); !more {
-				return at, nil
-			}
-			dir, err := at.open(unix.O_PATH | unix.O_DIRECTORY)
-			if at.close(); err != nil {
-				return entry{}, err
-			}
-			at = entry{dir: dir, own: true}
-		}
+	dir, base := path.Split(name)
+	if base == "" || base == ".." {
+		return entry{}, unix.EINVAL
+	} else if dir == "" {
+		return entry{dir: t.top, name: base}, nil
 	}
-	return entry{}, unix.EINVAL
+	fd, err := beneath.Resolve(t.top, path.Clean(dir))
+	return entry{dir: fd, name: base, own: err == nil}, err
 }
 
 // ErrUncertain comes with the error of a change that may have been made in part, or that cannot be described.
@@ -91,8 +84,8 @@ var ErrUncertain = errors.New("it is not known what was changed")
 const NoFile = -1
 
 // Make makes a change, and fills in what a replay needs. file is a descriptor of the file whose content or attributes
-// change, or [NoFile]. A write that is made in part succeeds with less Data. After an error nothing has changed, unless
-// it is [ErrUncertain].
+// change, or that a [Link] without Other names, or else [NoFile]. A write that is made in part succeeds with less
+// Data. After an error nothing has changed, unless it is [ErrUncertain].
 func (t Tree) Make(c *Change, file int) error {
 	s, err := t.step(c, file)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -192,7 +193,7 @@ func list(fd int) ([]string, error) {
 }
 
 // Self is a path that leads to what a descriptor refers to, for calls that take no such descriptor.
-func Self(fd int) string { return fmt.Sprintf("/proc/self/fd/%d", fd) }
+func Self(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
 
 // Regular opens what a descriptor refers to, if it is a regular file: to open a device does things.
 func Regular(fd, flags int, do func(*os.File) error) error {

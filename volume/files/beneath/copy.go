@@ -160,6 +160,12 @@ func CopyMeta(from, to int) error {
 // copy, stream or archive carries it: another machine's policy may not know it, and it cannot be removed.
 const Label = "security.selinux"
 
+// The extended attributes that hold POSIX ACLs.
+const (
+	AccessACL  = "system.posix_acl_access"
+	DefaultACL = "system.posix_acl_default"
+)
+
 // Xattr is an extended attribute.
 type Xattr struct {
 	Name  string

@@ -60,7 +60,7 @@ func withFlags(fd int, do func(opened int, flags uint32) error) error {
 func DropACLs(fd int) error {
 	attrs, err := Xattrs(fd)
 	for _, a := range attrs {
-		if a.Name == "system.posix_acl_access" || a.Name == "system.posix_acl_default" {
+		if a.Name == AccessACL || a.Name == DefaultACL {
 			err = errors.Join(err, unix.Removexattr(Self(fd), a.Name))
 		}
 	}

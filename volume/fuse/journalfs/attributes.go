@@ -6,12 +6,37 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/volume/fuse/fusedev"
 	"github.com/rundigitalplatform/rookery/volume/journal"
 	"github.com/rundigitalplatform/rookery/volume/journal/gate"
 )
 
-func (fs *fileSystem) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
-	return fs.inspect(in.NodeId, func(fd int) error { return describe(fd, out) })
+// keepID is the user or group ID that chown leaves as it is.
+const keepID = ^uint32(0)
+
+func (fs *fileSystem) getAttr(r *fusedev.Request) error {
+	return fs.use(r.NodeId, unix.O_PATH, func(fd int) error { return describe(fd, r.Out[fuse.AttrOut]()) })
+}
+
+// statx is getAttr with the birth time.
+func (fs *fileSystem) statx(r *fusedev.Request) error {
+	return fs.use(r.NodeId, unix.O_PATH, func(fd int) error {
+		var st unix.Statx_t
+		err := unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &st)
+		out := r.Out[fuse.StatxOut]()
+		out.FromStatx(&st)
+		out.AttrValid = cached
+		return err
+	})
+}
+
+func (fs *fileSystem) statfs(r *fusedev.Request) error {
+	return fs.use(fuse.FUSE_ROOT_ID, unix.O_PATH, func(fd int) error {
+		var st syscall.Statfs_t
+		err := syscall.Fstatfs(fd, &st)
+		r.Out[fuse.StatfsOut]().FromStatfsT(&st)
+		return err
+	})
 }
 
 func describe(fd int, out *fuse.AttrOut) error {
@@ -22,20 +47,22 @@ func describe(fd int, out *fuse.AttrOut) error {
 	return err
 }
 
-func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
-	return fs.change(in.NodeId, journal.NoFile, func(apply gate.Maker, at string, fd int) error {
-		for _, c := range changesOf(in) {
+func (fs *fileSystem) setAttr(r *fusedev.Request) error {
+	in := r.In[fuse.SetAttrIn]()
+	return fs.change(r.NodeId, unix.O_PATH, func(apply gate.Maker, at string, fd int) error {
+		changes := changesOf(in)
+		if in.Valid&fuse.FATTR_KILL_SUIDGID != 0 || changes[0].Op == journal.Chown {
+			if err := dropPrivileges(apply, at, fd, caller(r.Pid)); err != nil {
+				return err
+			}
+		}
+		for _, c := range changes {
 			c.Path = at
 			if err := apply(&c, fd); err != nil {
 				return err
 			}
 		}
-		if in.Valid&fuse.FATTR_KILL_SUIDGID != 0 && in.Valid&fuse.FATTR_SIZE != 0 {
-			if err := dropPrivileges(apply, at, fd); err != nil {
-				return err
-			}
-		}
-		return describe(fd, out)
+		return describe(fd, r.Out[fuse.AttrOut]())
 	})
 }
 
@@ -47,7 +74,7 @@ func changesOf(in *fuse.SetAttrIn) (all []journal.Change) {
 		if has(bit) {
 			return value
 		}
-		return ^uint32(0)
+		return keepID
 	}
 	when := func(bit, now uint32, sec uint64, nsec uint32) journal.Time {
 		switch {
@@ -79,48 +106,28 @@ func changesOf(in *fuse.SetAttrIn) (all []journal.Change) {
 	return all
 }
 
-// dropPrivileges clears the set-ID bits of a file that somebody without CAP_FSETID writes to.
-func dropPrivileges(apply gate.Maker, at string, fd int) error {
+// dropPrivileges clears the set-ID bits of a file as a write or a chown does.
+func dropPrivileges(apply gate.Maker, at string, fd int, by caller) error {
+	return clearSetID(apply, at, fd, func(st *unix.Stat_t) uint32 {
+		switch {
+		case st.Mode&unix.S_IFMT == unix.S_IFDIR:
+			return 0
+		case st.Mode&unix.S_ISGID != 0 && (st.Mode&unix.S_IXGRP != 0 || !by.maySetGroupID(st.Gid)):
+			return unix.S_ISUID | unix.S_ISGID
+		}
+		return unix.S_ISUID
+	})
+}
+
+// clearSetID clears the set-ID bits that lost returns.
+func clearSetID(apply gate.Maker, at string, fd int, lost func(*unix.Stat_t) uint32) error {
 	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
+	if err := unix.Fstat(fd, &st); err != nil || st.Mode&(unix.S_ISUID|unix.S_ISGID) == 0 {
 		return err
 	}
-	mode := st.Mode &^ unix.S_ISUID
-	if mode&unix.S_IXGRP != 0 {
-		mode &^= unix.S_ISGID
-	}
+	mode := st.Mode &^ lost(&st)
 	if mode == st.Mode {
 		return nil
 	}
 	return apply(&journal.Change{Op: journal.Chmod, Path: at, Attr: journal.Attr{Mode: mode}}, fd)
-}
-
-func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, key string, to []byte) (size uint32, code fuse.Status) {
-	code = fs.inspect(in.NodeId, func(fd int) error {
-		n, err := unix.Getxattr(journal.Via(fd), key, to)
-		size = uint32(max(n, 0))
-		return err
-	})
-	return size, code
-}
-
-func (fs *fileSystem) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, to []byte) (size uint32, code fuse.Status) {
-	code = fs.inspect(in.NodeId, func(fd int) error {
-		n, err := unix.Listxattr(journal.Via(fd), to)
-		size = uint32(max(n, 0))
-		return err
-	})
-	return size, code
-}
-
-func (fs *fileSystem) SetXAttr(_ <-chan struct{}, in *fuse.SetXAttrIn, key string, value []byte) fuse.Status {
-	return fs.change(in.NodeId, journal.NoFile, func(apply gate.Maker, at string, fd int) error {
-		return apply(&journal.Change{Op: journal.SetXattr, Path: at, Other: key, Data: value, Flags: in.Flags}, fd)
-	})
-}
-
-func (fs *fileSystem) RemoveXAttr(_ <-chan struct{}, in *fuse.InHeader, key string) fuse.Status {
-	return fs.change(in.NodeId, journal.NoFile, func(apply gate.Maker, at string, fd int) error {
-		return apply(&journal.Change{Op: journal.RemoveXattr, Path: at, Other: key}, fd)
-	})
 }

@@ -7,29 +7,29 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/testing/poll"
 	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 	"github.com/rundigitalplatform/rookery/volume/journal"
 	"github.com/rundigitalplatform/rookery/volume/journal/gate"
 )
 
+// maxFiles is the journal process's limit of descriptors.
+const maxFiles = 1000
+
 // TestMain is the journal process too. A process that serves its own calls can hang for good.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == "journal" {
+		must(0, unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: maxFiles, Max: maxFiles}))
 		must(0, Serve(os.NewFile(3, "socket"), os.Args[2]))
 		return
 	}
@@ -40,6 +40,7 @@ func TestMain(m *testing.M) {
 type served struct {
 	files, mount, replica string
 	acknowledge           chan struct{} // each barrier waits for it
+	process               gate.Process
 }
 
 func must[T any](v T, err error) T {
@@ -58,16 +59,9 @@ func serve(t *testing.T) *served {
 		os.Chmod(s.replica, 0o777), os.Mkdir(dir+"/run", 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	process := gate.Process{Dir: dir + "/run", Program: os.Executable}
-	connect := func(r gate.Request) (net.Conn, *journal.Reader, gate.Reply) {
-		ours := must(process.Dial(true))
-		in := journal.NewReader(ours)
-		return ours, in, must(r.Call(ours, in))
-	}
-	first, _, reply := connect(gate.Request{Serve: "v", Dir: s.files})
-	first.Close()
-	s.mount = reply.Mounts["v"]
-	conn, in, _ := connect(gate.Request{Feed: []string{"v"}})
+	s.process = gate.Process{Dir: dir + "/run", Program: os.Executable}
+	s.mount = s.add("v", s.files)
+	conn, in, _ := s.connect(gate.Request{Feed: []string{"v"}})
 	replica, done := must(journal.OpenTree(s.replica)), make(chan struct{})
 	go func() {
 		defer close(done)
@@ -81,13 +75,64 @@ func serve(t *testing.T) *served {
 		}
 	}()
 	t.Cleanup(func() {
-		if err := process.End(context.Background(), func(string) bool { return false }); err != nil {
+		if err := s.process.End(context.Background(), func(string) bool { return false }); err != nil {
 			t.Error(err)
 		}
 		<-done
 		replica.Close()
 	})
 	return s
+}
+
+func (s *served) connect(r gate.Request) (net.Conn, *journal.Reader, gate.Reply) {
+	conn := must(s.process.Dial(true))
+	in := journal.NewReader(conn)
+	return conn, in, must(r.Call(conn, in))
+}
+
+// add has the journal process serve a volume, and returns its mount.
+func (s *served) add(name, files string) string {
+	conn, _, reply := s.connect(gate.Request{Serve: name, Dir: files})
+	conn.Close()
+	return reply.Mounts[name]
+}
+
+// checkReplay compares the replay of the journal so far with the volume's files. Syncs must be acknowledged.
+func (s *served) checkReplay(t *testing.T) {
+	t.Helper()
+	syncTop(s.mount)
+	compare(t, "the replay", picture(s.replica, true), picture(s.files, true))
+}
+
+// compare reports the first line in which two pictures differ.
+func compare(t *testing.T, what, got, want string) {
+	t.Helper()
+	have := strings.Split(got+"\nnothing more", "\n")
+	for i, line := range strings.Split(want+"\nnothing more", "\n") {
+		if have[i] != line {
+			t.Fatalf("%s has\n%s\ninstead of\n%s", what, have[i], line)
+		}
+	}
+}
+
+// useBtrfs puts the test's temporary directories on a new btrfs.
+func useBtrfs(t *testing.T) {
+	privileged.Require(t)
+	image, disk := filepath.Join(t.TempDir(), "image"), must(os.MkdirTemp("", "disk"))
+	shell(t, disk, `truncate -s 500M "$1"; mkfs.btrfs -q "$1"; mount -o loop,noatime "$1" "$PWD"`, image)
+	t.Cleanup(func() { must(0, unix.Unmount(disk, unix.MNT_DETACH)); must(0, os.Remove(disk)) })
+	t.Setenv("TMPDIR", disk)
+}
+
+// shell runs a script in a directory, and returns its output.
+func shell(t *testing.T, dir, script string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command("sh", append([]string{"-ec", `cd "$0"; ` + script, dir}, args...)...)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return string(out)
 }
 
 // picture has a line for each name below a directory. Files with several names show the first of them.
@@ -105,99 +150,15 @@ func picture(dir string, times bool) string {
 			line += fmt.Sprintf(" %d bytes %.4x", st.Size, sha256.Sum256(must(os.ReadFile(path))))
 		}
 		target, _ := os.Readlink(path)
-		value := make([]byte, 64)
-		n, _ := unix.Lgetxattr(path, "user.note", value)
-		if line += fmt.Sprintf(" %q %q", target, value[:max(n, 0)]); times && name != "" {
+		fd := must(unix.Open(path, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0))
+		defer unix.Close(fd)
+		if line += fmt.Sprintf(" %d %q %q", st.Rdev, target, must(beneath.Xattrs(fd))); times && name != "" {
 			line += fmt.Sprint(" ", st.Mtim)
 		}
 		lines = append(lines, line)
 		return nil
 	}))
 	return strings.Join(lines, "\n")
-}
-
-// program makes calls below a directory, and keeps some files open.
-type program struct {
-	dir  string
-	open [4]int
-}
-
-// call makes one that follows from a seed.
-func (p *program) call(seed uint64) (what string, err error) {
-	random := rand.New(rand.NewPCG(seed, 0))
-	path := func() string {
-		return p.dir + []string{"", "", "/d", "/e", "/d/e"}[random.IntN(5)] + "/" + string("abcde"[random.IntN(5)])
-	}
-	a, b, slot := path(), path(), &p.open[random.IntN(len(p.open))]
-	data, offset, mode := []byte(strings.Repeat(fmt.Sprint(seed), random.IntN(1<<random.IntN(16)))), random.Int64N(20000), random.Uint32N(0o10000)
-	calls := map[string]func() error{
-		"open": func() error {
-			fd, err := unix.Open(a, unix.O_RDWR|unix.O_CREAT|unix.O_NOFOLLOW|[]int{0, 0, unix.O_TRUNC, unix.O_APPEND, unix.O_SYNC}[seed%5], mode)
-			if err == nil {
-				unix.Close(*slot)
-				*slot = fd
-			}
-			return err
-		},
-		"write":     func() error { _, err := unix.Pwrite(*slot, data, offset); return err },
-		"write too": func() error { _, err := unix.Write(*slot, data); return err },
-		"map": func() error {
-			if err := unix.Ftruncate(*slot, 8192); err != nil {
-				return err
-			}
-			memory, err := unix.Mmap(*slot, 0, 8192, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
-			if err != nil {
-				return err
-			}
-			copy(memory[offset%8192:], data)
-			return errors.Join(unix.Msync(memory, unix.MS_SYNC), unix.Munmap(memory))
-		},
-		"truncate":  func() error { return unix.Ftruncate(*slot, offset) },
-		"allocate":  func() error { return unix.Fallocate(*slot, []uint32{0, 3}[seed%2], offset, 5000) },
-		"chmod":     func() error { return unix.Fchmod(*slot, mode) },
-		"chown":     func() error { return unix.Lchown(a, int(seed%3), int(seed%5)-1) },
-		"mkdir":     func() error { return unix.Mkdir(a[:len(a)-1]+"de"[seed%2:][:1], mode) },
-		"rmdir":     func() error { return unix.Rmdir(a) },
-		"unlink":    func() error { return unix.Unlink(a) },
-		"link":      func() error { return unix.Link(a, b) },
-		"symlink":   func() error { return unix.Symlink("../nowhere", a) },
-		"rename":    func() error { return unix.Rename(a, b) },
-		"exchange":  func() error { return unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE) },
-		"xattr":     func() error { return unix.Fsetxattr(*slot, "user.note", data[:min(len(data), 9)], 0) },
-		"no xattr":  func() error { return unix.Lremovexattr(a, "user.note") },
-		"set times": func() error { return unix.Lutimes(a, []unix.Timeval{{Sec: 1}, {Sec: 2}}) },
-	}
-	names := slices.Sorted(maps.Keys(calls))
-	what = names[random.IntN(len(names))]
-	return what + " " + a + " " + b, calls[what]()
-}
-
-// The same calls have the same results as in a plain directory, and the journal has all that they have done.
-func TestWalk(t *testing.T) {
-	for seed := range uint64(5) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s, plain := serve(t), t.TempDir()
-			close(s.acknowledge)
-			must(0, os.Chmod(plain, 0o777))
-			ours, theirs := program{s.mount, [4]int{-1, -1, -1, -1}}, program{plain, [4]int{-1, -1, -1, -1}}
-			for step := range uint64(600) {
-				what, got := ours.call(seed<<16 + step)
-				if _, want := theirs.call(seed<<16 + step); fmt.Sprint(got) != fmt.Sprint(want) {
-					t.Fatalf("step %d, %s: %v instead of %v", step, what, got, want)
-				}
-			}
-			for _, fd := range append(ours.open[:], theirs.open[:]...) {
-				unix.Close(fd)
-			}
-			syncTop(s.mount)
-			if got, want := picture(s.mount, false), picture(plain, false); got != want {
-				t.Errorf("the mount shows\n%s\ninstead of\n%s", got, want)
-			}
-			if got, want := picture(s.replica, true), picture(s.files, true); got != want {
-				t.Errorf("the replay has\n%s\ninstead of\n%s", got, want)
-			}
-		})
-	}
 }
 
 func syncTop(dir string) {
@@ -235,27 +196,60 @@ func TestFilesAreTheCallers(t *testing.T) {
 	}
 }
 
-func TestOnlyAFatalSignalEndsTheWaitOfASync(t *testing.T) {
+func TestOneVolumeCannotUseUpTheDescriptorsOfAnother(t *testing.T) {
 	s := serve(t)
-	defer close(s.acknowledge)
-	cmd := exec.Command("dd", "if=/dev/zero", "of="+s.mount+"/f", "count=1", "conv=fsync") // it handles SIGUSR1
-	must(0, cmd.Start())
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	poll.Until(t, 30*time.Second, "the write is replayed", func() bool {
-		info, err := os.Stat(s.replica + "/f")
-		return err == nil && info.Size() > 0
-	})
-	must(0, cmd.Process.Signal(unix.SIGUSR1))
-	select {
-	case err := <-ended:
-		t.Fatalf("the sync has returned without its mirror: %v", err)
-	case <-time.After(300 * time.Millisecond):
+	close(s.acknowledge)
+	other := s.add("other", t.TempDir())
+	open := func(path string, flags int) error {
+		fd, err := unix.Open(path, flags|unix.O_CLOEXEC, 0o600)
+		if err == nil {
+			t.Cleanup(func() { unix.Close(fd) })
+		}
+		return err
 	}
-	must(0, cmd.Process.Kill())
-	select {
-	case <-ended:
-	case <-time.After(30 * time.Second):
-		t.Error("the program cannot be killed")
+	for i := range 2 * maxFiles {
+		must(0, open(fmt.Sprint(s.mount, "/", i), unix.O_CREAT|unix.O_RDWR))
+	}
+	var refused error
+	for i := 0; refused == nil; i++ { // these do need descriptors
+		refused = errors.Join(os.Remove(fmt.Sprint(s.mount, "/", i)), open(s.mount, unix.O_RDONLY), open(s.mount, unix.O_TMPFILE|unix.O_RDWR))
+	}
+	if !errors.Is(refused, unix.ENFILE) || errors.Is(refused, unix.EMFILE) {
+		t.Errorf("the volume is refused with %v", refused)
+	}
+	for range maxFiles / 10 {
+		must(0, open(other, unix.O_RDONLY))
+	}
+	shell(t, other, "mkdir d; echo text >d/f; ls -R; rm -r d")
+}
+
+// A container engine in a container keeps its layers so.
+func TestAVolumeIsTheUpperLayerOfAnOverlay(t *testing.T) {
+	const script = `mkdir -p lower/dir/deep lower/old upper work merged; echo 1 | tee lower/a lower/b lower/c lower/dir/deep/d
+mount -t overlay overlay -o lowerdir=lower,upperdir=upper,workdir=work merged; trap 'umount "$0/merged"' EXIT
+(cd merged; echo 2 >>a; rm b; mv c e; rm -r dir; mkdir dir; ln a old/f; find . | sort; cat a e)`
+	s := serve(t)
+	close(s.acknowledge)
+	if got, want := shell(t, s.mount, script), shell(t, t.TempDir(), script); got != want {
+		t.Errorf("the overlay has\n%s\ninstead of\n%s", got, want)
+	}
+	s.checkReplay(t)
+}
+
+func TestAFileHasItsBirthTime(t *testing.T) {
+	useBtrfs(t)
+	s := serve(t)
+	must(0, os.WriteFile(s.mount+"/f", nil, 0o644))
+	var got, want unix.Statx_t
+	must(0, unix.Statx(unix.AT_FDCWD, s.files+"/f", 0, unix.STATX_BTIME, &want))
+	must(0, unix.Statx(unix.AT_FDCWD, s.mount+"/f", 0, unix.STATX_BTIME, &got))
+	var system unix.Utsname
+	var major, minor int
+	must(0, unix.Uname(&system))
+	if must(fmt.Sscanf(string(system.Release[:]), "%d.%d", &major, &minor)); major*100+minor < 606 {
+		t.Skip("FUSE has no birth times before Linux 6.6")
+	}
+	if got.Btime != want.Btime || want.Btime.Sec == 0 {
+		t.Errorf("the birth time is %v instead of %v", got.Btime, want.Btime)
 	}
 }

@@ -24,14 +24,18 @@ func Serve(socket *os.File, dir string) error {
 	if err := errors.Join(err, socket.Close()); err != nil {
 		return fmt.Errorf("listen for the daemon: %w", err)
 	}
+	descriptors, err := newDescriptors()
+	if err != nil {
+		return fmt.Errorf("read the limit of open files: %w", err)
+	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
 	idle := make(chan struct{})
-	g := gate.New(dir, mounter(log), sync.OnceFunc(func() { close(idle) }))
+	g := gate.New(dir, mounter(descriptors, log), sync.OnceFunc(func() { close(idle) }))
 	go func() {
 		for {
 			if conn, err := listener.Accept(); err == nil {
 				go g.Serve(conn)
-			} else { // as a rule, programs have all its descriptors: their files must stay open
+			} else { // to exit would break the open files of all programs
 				log.Warn("the daemon cannot be answered", "err", err)
 				time.Sleep(time.Second)
 			}

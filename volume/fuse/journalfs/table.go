@@ -12,6 +12,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 	"github.com/rundigitalplatform/rookery/volume/journal"
 )
 
@@ -39,6 +40,8 @@ type node struct {
 // table has the nodes of a volume. Its methods may be called concurrently. The paths that they return are true until
 // a name is removed or changed.
 type table struct {
+	descriptors *share // counts the pins
+
 	mu      sync.Mutex
 	last    uint64
 	byID    map[uint64]*node
@@ -47,15 +50,33 @@ type table struct {
 	found map[*node]string
 }
 
-func newTable() *table {
+func newTable(descriptors *share) *table {
 	root := &node{id: fuse.FUSE_ROOT_ID, uses: 1, pin: journal.NoFile}
-	return &table{last: root.id, byID: map[uint64]*node{root.id: root}, byInode: map[inode]*node{}, found: map[*node]string{}}
+	return &table{
+		descriptors: descriptors, last: root.id,
+		byID: map[uint64]*node{root.id: root}, byInode: map[inode]*node{}, found: map[*node]string{},
+	}
 }
 
 // add counts a lookup that has found a file in a directory, and returns its node's ID.
 func (t *table) add(dir uint64, base string, file inode) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	n := t.lookUp(file)
+	t.name(n, name{t.byID[dir], base})
+	return n.id
+}
+
+// addNameless is add for a new file without a name. It takes over pin, a descriptor of that file.
+func (t *table) addNameless(file inode, pin int) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.lookUp(file)
+	n.pin = pin
+	return n.id
+}
+
+func (t *table) lookUp(file inode) *node {
 	n := t.byInode[file]
 	if n == nil {
 		t.last++
@@ -63,8 +84,7 @@ func (t *table) add(dir uint64, base string, file inode) uint64 {
 		t.byID[n.id], t.byInode[file] = n, n
 	}
 	n.uses++
-	t.name(n, name{t.byID[dir], base})
-	return n.id
+	return n
 }
 
 func (t *table) name(n *node, as name) {
@@ -77,7 +97,7 @@ func (t *table) name(n *node, as name) {
 
 func (t *table) unpin(n *node) {
 	if n.pin != journal.NoFile {
-		unix.Close(n.pin)
+		t.descriptors.close(n.pin)
 		n.pin = journal.NoFile
 		delete(t.found, n)
 	}
@@ -101,7 +121,7 @@ func (t *table) move(file inode, pin int, fromDir uint64, from string, toDir uin
 	if n != nil && len(n.names) == 0 && n.pin == journal.NoFile {
 		n.pin = pin
 	} else {
-		unix.Close(pin)
+		t.descriptors.close(pin)
 	}
 }
 
@@ -138,16 +158,17 @@ func (t *table) locate(id uint64) (_ *node, at string, pin int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.byID[id]
-	var bases []string
+	if id == fuse.FUSE_ROOT_ID {
+		return n, ".", journal.NoFile
+	}
+	bases := make([]string, 0, 16) // on the stack
 	for up := n; up.id != fuse.FUSE_ROOT_ID; up = up.names[0].dir {
 		if len(up.names) == 0 {
 			return n, "", n.pin
 		}
 		bases = append(bases, up.names[0].base)
 	}
-	if slices.Reverse(bases); bases == nil {
-		return n, ".", journal.NoFile
-	}
+	slices.Reverse(bases)
 	return n, strings.Join(bases, "/"), journal.NoFile
 }
 
@@ -168,7 +189,7 @@ func (t *table) open(tree journal.Tree, id uint64, flags int) (int, error) {
 		t.mu.Lock() // a lookup of another name would close the pin
 		if n.pin == pin {
 			defer t.mu.Unlock()
-			return unix.Open(journal.Via(pin), flags|unix.O_CLOEXEC, 0)
+			return unix.Open(beneath.Self(pin), flags|unix.O_CLOEXEC, 0)
 		}
 		t.mu.Unlock()
 	}

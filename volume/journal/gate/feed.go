@@ -36,8 +36,9 @@ func (o Order) Frame() journal.Frame {
 }
 
 const (
-	// Changes that no sync waits for are sent after flushAfter, or when there are flushSize bytes of them.
-	flushAfter, flushSize = 50 * time.Millisecond, 128 << 10
+	// Changes that no sync waits for are sent after flushAfter, or when there are flushSize bytes of them. That is about
+	// the time that they spend on the wire, and lets a burst of small changes share one packet.
+	flushAfter, flushSize = time.Millisecond, 128 << 10
 	// stuck is how long changes wait for a daemon that does not read. Its own wait for a mirror is shorter.
 	stuck = 10 * time.Second
 )

@@ -61,10 +61,8 @@ func (v *Volume) make(c *journal.Change, file int) error {
 	v.gate.mu.Lock()
 	f := v.feed
 	v.gate.mu.Unlock()
-	if f != nil && uncertain {
-		f.abort() // the next one begins with a snapshot
-	} else if f != nil {
-		f.record(c)
+	if f != nil && (uncertain || v.Tree.Record(c, file, f.record) != nil) {
+		f.abort() // the next feed begins with a snapshot
 	}
 	v.changes.Add(1)
 	return err

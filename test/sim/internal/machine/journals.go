@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/test/sim/internal/lan"
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 	"github.com/rundigitalplatform/rookery/volume/journal"
 	journalgate "github.com/rundigitalplatform/rookery/volume/journal/gate"
 	"github.com/rundigitalplatform/rookery/volume/journal/relay"
@@ -78,7 +79,7 @@ func (p *journalProcess) mount(v *journalgate.Volume, at string) (func() error, 
 		return nil, err
 	}
 	defer unix.Close(top)
-	dir, err := os.Readlink(journal.Via(top))
+	dir, err := os.Readlink(beneath.Self(top))
 	if err := errors.Join(err, os.MkdirAll(filepath.Dir(at), 0o700), os.Symlink(dir, at)); err != nil {
 		return nil, err
 	}
