@@ -78,6 +78,7 @@ func (c creator) translate(ctx context.Context, in surroundings) (runtime.Contai
 	out, err := spec.Container(c.pod, c.container, spec.Input{
 		Devices: in.devices, ProcessesOf: target, Attempt: c.attempt, Info: info, Image: c.image, Mounts: mounts,
 		MemoryCapacity: c.a.node.memory(), SeccompDir: "/var/lib/kubelet/seccomp", Host: c.a.cfg.Host,
+		Journaled: c.a.mounts.Journaled(c.pod.UID),
 	}, objects)
 	if err != nil {
 		return out, err

@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/volume/journal/gate"
 )
 
 // given are the paths of the store that pods have been given, also by an earlier daemon.
@@ -32,6 +34,13 @@ func (m *Manager) Outdated(pod types.UID) bool {
 	m.given.mu.Lock()
 	defer m.given.mu.Unlock()
 	return slices.ContainsFunc(m.given.byPod[pod], func(p volumePath) bool { return m.store.Outdated(p.volume, p.path) })
+}
+
+// Journaled reports whether a pod has been given a volume through its journal.
+func (m *Manager) Journaled(pod types.UID) bool {
+	m.given.mu.Lock()
+	defer m.given.mu.Unlock()
+	return slices.ContainsFunc(m.given.byPod[pod], func(p volumePath) bool { return gate.IsMount(p.path) })
 }
 
 // Forget notes that no container of a pod has the paths that it was given.

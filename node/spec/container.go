@@ -24,6 +24,7 @@ type Input struct {
 	ProcessesOf    string          // id of the container that an ephemeral one looks at
 	SeccompDir     string          // where profiles of type Localhost are
 	Devices        []string        // paths that the container was given
+	Journaled      bool            // the pod has a synchronous volume
 	Host           Host
 }
 
@@ -47,6 +48,9 @@ func Container(pod *v1.Pod, c *v1.Container, in Input, src Sources) (runtime.Con
 		TTY:         c.TTY,
 		ProcessesOf: in.ProcessesOf,
 		LogMaxBytes: logMaxBytes,
+	}
+	if in.Journaled {
+		out.Env = allowJournal(env, in.Image)
 	}
 	mapping := envMapping(env)
 	var budget expand.Budget
