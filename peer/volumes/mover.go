@@ -139,7 +139,14 @@ func (m *mover) move(ctx context.Context, move pools.Move) error {
 		API:       m.p.v.Client,
 		CopyAhead: func(ctx context.Context, _ *executor.Run) error { return moving.CopyAhead(ctx) },
 		StopPods:  u.stop,
-		Commit:    func(ctx context.Context, _ *executor.Run) error { return moving.Commit(ctx) },
+		Commit: func(ctx context.Context, _ *executor.Run) error {
+			done, err := m.p.v.Copier.ReleaseJournal(ctx, move.Name)
+			if err != nil {
+				return err
+			}
+			defer done()
+			return moving.Commit(ctx)
+		},
 		Release: func(ctx context.Context, _ *executor.Run, failure error) error {
 			return errors.Join(failure, moving.Release(context.WithoutCancel(ctx))) // deleting a copy may take long
 		},

@@ -137,7 +137,7 @@ func New(cfg Config) *Copier {
 	c.registry = &registry{job: j, ending: map[string]*stored{}}
 	c.receiver = &receiver{job: j, receipts: map[string]*receipt{}, noRoom: map[string]time.Duration{}}
 	c.capturer = &capturer{job: j, pins: map[pin]time.Duration{}}
-	c.journals, c.mirrored = newJournals(j), &mirrored{job: j}
+	c.journals, c.mirrored = newJournals(j), newMirrored(j)
 	c.scrubs = &scrubber{
 		job: j, registry: c.registry, receiver: c.receiver, volumes: c.scrubbable,
 		requests: make(chan scrubRequest, 1), found: map[string]finding{},
@@ -207,8 +207,7 @@ func (c *Copier) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, unread := c.mirrored.open()
-	err = errors.Join(unread, c.age(false), c.scan(records))
+	err = errors.Join(c.mirrored.attach(), c.age(false), c.scan(records))
 	c.plan(ctx, records, c.surroundings(records))
 	return errors.Join(err, c.mirrored.trim())
 }

@@ -59,6 +59,7 @@ func (j *journals) describe(v *lifecycle.View) {
 
 // steer comes before the actions of each plan. Called with the copier's mu.
 func (j *journals) steer(v *lifecycle.View) {
+	v.Memory.Confirmed(v.Journals, v.Now)
 	j.Steer(lifecycle.Mirrorings(v))
 	journaled, mounts := lifecycle.Journaled(v), j.Mounts()
 	before := *j.journaled.Swap(&journaled)

@@ -1,12 +1,12 @@
 package copies
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
-	"math"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -19,37 +19,40 @@ import (
 // mirrored are the journals that this peer has of other peers' synchronous volumes.
 type mirrored struct {
 	job
+	dirs     journalDirs
+	store    *journal.Store
 	sessions sync.WaitGroup
 
-	mu    sync.Mutex
-	store *journal.Store  // nil: it has not been read
-	life  context.Context // nil while the copier does not run
+	mu     sync.Mutex
+	life   context.Context // nil while the copier does not run
+	unread error           // of the last attach
 }
 
-// open returns the store, which is read when it is first needed.
-func (m *mirrored) open() (store *journal.Store, err error) {
-	if store = m.opened(); store != nil {
-		return store, nil
-	}
-	space := journal.Space{Journal: m.cfg.LocalRoom, Volume: m.roomFor}
-	if space.Journal == nil {
-		space.Journal = func() (int64, error) { return math.MaxInt64, nil }
-	}
-	if store, err = journal.OpenStore(filepath.Join(m.cfg.Dir, journal.Dir), space); err != nil {
-		return nil, err
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.store == nil {
-		m.store = store
-	}
-	return m.store, nil
+func newMirrored(j job) *mirrored {
+	m := &mirrored{job: j, dirs: journalDirs{cfg: j.cfg}}
+	m.store = journal.NewStore(journal.Space{Journal: m.dirs.room, Volume: m.roomFor})
+	return m
 }
 
-func (m *mirrored) opened() *journal.Store {
+// attach reads the journals of pools that have appeared, and forgets those of pools that have gone. It comes before each plan.
+func (m *mirrored) attach() error {
+	err := m.dirs.attach(m.store)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.store
+	m.unread = err
+	return err
+}
+
+// need fails unless the store has read all journals of some volumes.
+func (m *mirrored) need(volumes ...string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, name := range volumes {
+		if !m.dirs.read(m.store, name) {
+			return cmp.Or(m.unread, fmt.Errorf("the pool with volume %s cannot be used", name))
+		}
+	}
+	return nil
 }
 
 // run takes sessions until ctx ends, and returns when they have.
@@ -76,12 +79,12 @@ func headsOf(v *lifecycle.View) journal.Heads {
 
 // describe sets [lifecycle.Local.Changes] of the volumes that this peer is to go on with.
 func (m *mirrored) describe(v *lifecycle.View) {
-	store, heads := m.opened(), sync.OnceValue(func() journal.Heads { return headsOf(v) })
+	heads := sync.OnceValue(func() journal.Heads { return headsOf(v) })
 	for i := range v.Records {
 		r := &v.Records[i]
 		if l, has := v.Local[r.Name]; has && r.Primary() == v.Self && !l.Writable {
-			// A store that cannot be read may have some: the replay says so.
-			l.Changes = store == nil && r.Synchronous != "" || store != nil && !store.Unused() && store.Has(heads(), r.Name)
+			// A directory that cannot be read may have some: the replay says so.
+			l.Changes = r.Synchronous != "" && !m.dirs.read(m.store, r.Name) || !m.store.Unused() && m.store.Has(heads(), r.Name)
 			v.Local[r.Name] = l
 		}
 	}
@@ -89,8 +92,7 @@ func (m *mirrored) describe(v *lifecycle.View) {
 
 // trim tells the store of this peer's heads.
 func (m *mirrored) trim() error {
-	store := m.opened()
-	if store == nil || store.Unused() {
+	if m.store.Unused() {
 		return nil
 	}
 	var heads journal.Heads
@@ -102,18 +104,17 @@ func (m *mirrored) trim() error {
 			needed[r.Name] = !r.Ending && (has || r.Primary() == v.Self || slices.Contains(r.Copies, v.Self))
 		}
 	})
-	return store.Trim(heads, func(name string) bool { return synced && !needed[name] })
+	return m.store.Trim(heads, func(name string) bool { return synced && !needed[name] })
 }
 
 // replay implements [ledger.Disk].
 func (m *mirrored) replay(ctx context.Context, name, dir string) error {
-	store, err := m.open()
-	if err != nil {
+	if err := m.need(name); err != nil {
 		return err
 	}
 	var heads journal.Heads
 	m.inspect(func(v *lifecycle.View) { heads = headsOf(v) })
-	return store.Replay(ctx, heads, name, dir)
+	return cmp.Or(m.store.Replay(ctx, heads, name, dir), m.need(name)) // its pool may have gone meanwhile
 }
 
 // receive is the other end of [remote.connect]. It returns an error only if it has not answered.
@@ -127,10 +128,11 @@ func (m *mirrored) receive(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	store, err := m.open()
-	if err == nil {
-		err = store.Admits(volumes)
+	if err := m.need(volumes...); err != nil { // a new segment must be numbered after all that the volumes have
+		return err
 	}
+	dir := m.dirs.ofGroup(volumes)
+	err := m.store.Admits(dir, volumes)
 	if errors.Is(err, syscall.ENOSPC) { // so that another peer gets the copy
 		m.remember(func(memory lifecycle.Memories) { memory.Of(volumes[0]).NoRoom = m.now() })
 		m.Changed()
@@ -149,7 +151,10 @@ func (m *mirrored) receive(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer context.AfterFunc(life, func() { conn.Close() })()
 	defer m.Changed()
-	err = store.Receive(conn, volumes, func() error {
+	err = m.store.Receive(conn, dir, volumes, func() error {
+		if m.dirs.ofGroup(volumes) != dir {
+			return errors.New("a replica has just begun to move to another pool")
+		}
 		m.Changed() // the store needs the heads
 		_, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+journalProtocol+"\r\n\r\n")
 		return errors.Join(err, conn.SetDeadline(time.Time{}))

@@ -21,6 +21,10 @@ type Pools interface {
 	Room(name string) (int64, error)
 	Sync(name string) error
 	Describe() []inventory.Pool
+	// JournalDirs returns the directories for journals of the usable pools but the default one, by pool. It must not block.
+	// JournalRoom returns the free bytes for one of these directories, and fails if its disk is missing.
+	JournalDirs() map[string]string
+	JournalRoom(dir string) (int64, error)
 }
 
 // away is why the pool of a volume cannot be used; nil: it can.

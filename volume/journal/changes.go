@@ -46,7 +46,7 @@ func (c *Changes) Measure(ctx context.Context) (bytes int64, last time.Time, err
 	}
 	for _, seg := range slices.Backward(c.store.chain(c.heads, c.name)) {
 		if seg.changed {
-			info, err := os.Stat(seg.path(c.store.dir))
+			info, err := os.Stat(seg.path())
 			if err != nil {
 				return 0, last, err
 			}

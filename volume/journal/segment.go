@@ -26,11 +26,12 @@ type Heads map[string]lifecycle.Position
 // Files are used again, since overwriting needs no commit of the file system. The checksums begin with a salt in the
 // file's name, so nothing of its earlier use counts.
 type segment struct {
-	number uint64 // rises with each one
+	dir    string
+	number uint64 // rises with each segment of a volume
 	salt   uint32
 	header
 	changed bool         // it has a change
-	cost    atomic.Int64 // the sum of [replayCost], of the changes that this process has received
+	cost    atomic.Int64 // the sum of [ReplayCost], of the changes that this process has received
 }
 
 // header is the first frame of a segment.
@@ -43,8 +44,8 @@ type header struct {
 
 const segmentName = "%016x-%08x"
 
-func (s *segment) path(dir string) string {
-	return filepath.Join(dir, fmt.Sprintf(segmentName, s.number, s.salt))
+func (s *segment) path() string {
+	return filepath.Join(s.dir, fmt.Sprintf(segmentName, s.number, s.salt))
 }
 
 func (s *segment) checksum(f Frame) uint32 {
@@ -52,8 +53,8 @@ func (s *segment) checksum(f Frame) uint32 {
 }
 
 // read calls each with the frames until it returns false or one is not whole, and returns how many bytes these take.
-func (s *segment) read(dir string, each func(Frame) (more bool, err error)) (length int64, err error) {
-	file, err := os.Open(s.path(dir))
+func (s *segment) read(each func(Frame) (more bool, err error)) (length int64, err error) {
+	file, err := os.Open(s.path())
 	if err != nil {
 		return 0, err
 	}
@@ -77,11 +78,11 @@ func (s *segment) read(dir string, each func(Frame) (more bool, err error)) (len
 
 // readSegment reads the beginning of a file; nil: it is no segment, or its header has not reached the disk.
 func readSegment(dir, name string) (*segment, error) {
-	s := &segment{}
-	if _, err := fmt.Sscanf(name, segmentName, &s.number, &s.salt); err != nil || filepath.Base(s.path(dir)) != name {
+	s := &segment{dir: dir}
+	if _, err := fmt.Sscanf(name, segmentName, &s.number, &s.salt); err != nil || filepath.Base(s.path()) != name {
 		return nil, nil
 	}
-	_, err := s.read(dir, func(f Frame) (bool, error) {
+	_, err := s.read(func(f Frame) (bool, error) {
 		if s.changed = s.Heads != nil; s.changed {
 			return false, nil
 		}
@@ -108,9 +109,11 @@ func (s *segment) ahead(heads Heads) bool {
 func following(all []*segment, heads Heads, name string) (chain []*segment) {
 	head, has := heads[name]
 	for _, s := range all {
-		if has && s.Heads[name] == head && !s.ahead(heads) {
+		switch mark, marked := s.Heads[name]; {
+		case !has || !marked: // numbers are unique only within a volume, since its pool may have been away
+		case mark == head && !s.ahead(heads):
 			chain = []*segment{s}
-		} else if i := slices.IndexFunc(chain, func(c *segment) bool { return c.number == s.Previous }); i >= 0 {
+		case slices.ContainsFunc(chain, func(c *segment) bool { return c.number == s.Previous }):
 			chain = append(chain, s)
 		}
 	}

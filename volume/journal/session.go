@@ -13,6 +13,7 @@ import (
 type session struct {
 	store   *Store
 	conn    io.ReadWriteCloser
+	dir     string
 	volumes []string
 	done    chan struct{}
 	segment *segment // the last one; guarded by the store's mu
@@ -26,10 +27,11 @@ type session struct {
 // syncEvery is after how many bytes a segment is synced without a barrier, so that none waits for long on a slow disk.
 const syncEvery = 8 << 20
 
-// Receive keeps the journal of volumes that comes on a connection, until that ends or another one has one of them.
-// It calls ready when earlier sessions have ended: only then may the primary send. It closes the connection.
-func (s *Store) Receive(conn io.ReadWriteCloser, volumes []string, ready func() error) error {
-	open := &session{store: s, conn: conn, volumes: volumes, done: make(chan struct{})}
+// Receive writes the journal of volumes from a connection into an attached directory, until the connection ends or another
+// session has one of the volumes. It calls ready when earlier sessions have ended: only then may the primary send. It closes the
+// connection.
+func (s *Store) Receive(conn io.ReadWriteCloser, dir string, volumes []string, ready func() error) error {
+	open := &session{store: s, conn: conn, dir: dir, volumes: volumes, done: make(chan struct{})}
 	s.end(open, volumes...)
 	defer func() {
 		conn.Close()
@@ -96,8 +98,8 @@ func (s *session) run() (err error) {
 		if unsynced += len(f); err == nil && unsynced >= syncEvery {
 			unsynced, err = 0, w.sync()
 		}
-		if unchecked += replayCost(f); err == nil && unchecked >= checkEvery {
-			unchecked, err = 0, s.store.Admits(s.volumes)
+		if unchecked += ReplayCost(f); err == nil && unchecked >= checkEvery {
+			unchecked, err = 0, s.store.Admits(s.dir, s.volumes)
 		}
 		switch {
 		case err != nil || in.More(): // barriers that have come together share a sync
@@ -137,7 +139,7 @@ func (s *session) change(w *writer, f Frame) error {
 		w.changed = true
 		s.store.mu.Unlock()
 	}
-	w.cost.Add(replayCost(f))
+	w.cost.Add(ReplayCost(f))
 	return w.append(f)
 }
 

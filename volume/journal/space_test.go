@@ -12,8 +12,8 @@ import (
 
 func TestNothingIsConfirmedThatThePoolCannotReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const spare = 20 << 20
-		s := must(OpenStore(t.TempDir(), free(1<<40, leastRoom+spare)))
+		const spare = 20 << 20 // and as much again, which a long journal has to leave
+		s := openWith(t.TempDir(), 1<<40, leastRoom+2*spare)
 		must(0, s.Trim(headsOf("a1"), keepAll))
 		p := send(s, []string{"a"}, "a1 a:file")
 		defer p.Close()
@@ -28,10 +28,13 @@ func TestNothingIsConfirmedThatThePoolCannotReplay(t *testing.T) {
 		if confirmed := p.confirmed * 256 << 10; confirmed < spare-checkEvery || confirmed > spare+checkEvery {
 			t.Errorf("%d MiB are confirmed", confirmed>>20)
 		}
-		if s.Admits([]string{"a"}) == nil {
+		if s.Admits(s.dir, []string{"a"}) == nil {
 			t.Error("the next session is admitted")
 		}
-		if must(0, s.Trim(headsOf("a2"), keepAll)); s.Admits([]string{"a"}) != nil {
+		if err := s.Admits(s.dir, []string{"b"}); err != nil {
+			t.Errorf("another volume's session is refused too: %v", err)
+		}
+		if must(0, s.Trim(headsOf("a2"), keepAll)); s.Admits(s.dir, []string{"a"}) != nil {
 			t.Error("after the next snapshot no session is admitted")
 		}
 	})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -16,22 +15,18 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/durable"
 )
 
-// Store has the journals that a peer has received as a mirror. Its methods may be called concurrently, and only
-// [Store.Replay], [Store.Trim] and [Store.Receive] wait for the disk.
+// Store has the journals that a peer has received as a mirror, in one directory for each pool. Its methods may be called
+// concurrently, and only [Store.Attach], [Store.Replay], [Store.Trim] and [Store.Receive] wait for a disk.
 type Store struct {
-	dir   string
 	space Space
 
 	mu       sync.Mutex
-	segments []*segment // by number
-	last     uint64     // of those numbers
-	spares   []string   // paths of files to be used again
-	heads    Heads      // as of the last Trim
+	segments []*segment          // by number
+	last     uint64              // of those numbers
+	spares   map[string][]string // paths of files to be used again; each attached directory has an entry
+	heads    Heads               // as of the last Trim
 	sessions map[*session]bool
 }
-
-// Dir is the name of a store's directory, beside the replicated volumes of the default pool.
-const Dir = "journal"
 
 const (
 	// A busy session has a segment that grows and one that waits for its successor's snapshot, and needs a third.
@@ -40,33 +35,21 @@ const (
 	maxSpare = 256 << 20
 )
 
-// OpenStore reads a directory, which need not exist.
-func OpenStore(dir string, space Space) (*Store, error) {
-	s := &Store{dir: dir, space: space, sessions: map[*session]bool{}}
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	} else if err != nil {
-		return nil, err
-	}
-	for _, entry := range entries {
-		switch found, err := readSegment(dir, entry.Name()); {
-		case err != nil:
-			return nil, fmt.Errorf("read the journal %s: %w", filepath.Join(dir, entry.Name()), err)
-		case found != nil:
-			s.segments, s.last = append(s.segments, found), found.number
-		default:
-			s.spares = append(s.spares, filepath.Join(dir, entry.Name()))
-		}
-	}
-	return s, nil
+// NewStore returns a store without a directory.
+func NewStore(space Space) *Store {
+	return &Store{space: space, spares: map[string][]string{}, sessions: map[*session]bool{}}
 }
 
 // Unused tells whether there is neither a file nor a session.
 func (s *Store) Unused() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.segments)+len(s.spares)+len(s.sessions) == 0
+	for _, spares := range s.spares {
+		if len(spares) > 0 {
+			return false
+		}
+	}
+	return len(s.segments)+len(s.sessions) == 0
 }
 
 // Has tells whether there may be changes of a volume after its head. heads are all that this peer has.
@@ -107,7 +90,7 @@ func (s *Store) chain(heads Heads, name string) []*segment {
 func (s *Store) each(ctx context.Context, heads Heads, name string, do func(*Change) error) error {
 	chain := s.chain(heads, name)
 	for i, seg := range chain {
-		length, err := seg.read(s.dir, func(f Frame) (bool, error) {
+		length, err := seg.read(func(f Frame) (bool, error) {
 			if f.Kind() != KindChange {
 				return true, nil
 			}
@@ -121,7 +104,7 @@ func (s *Store) each(ctx context.Context, heads Heads, name string, do func(*Cha
 			return err
 		} else if i+1 < len(chain) && length != chain[i+1].Length {
 			return fmt.Errorf("the journal %s is damaged: bring the last primary back and promote it, "+
-				"or delete the file to go on without the writes in it", seg.path(s.dir))
+				"or delete the file to go on without the writes in it", seg.path())
 		}
 	}
 	return nil
@@ -130,31 +113,47 @@ func (s *Store) each(ctx context.Context, heads Heads, name string, do func(*Cha
 // Trim says which heads this peer has, durably, and deletes the segments that they have passed. A volume without a head
 // keeps its segments unless it is gone: its disk may only be away.
 func (s *Store) Trim(heads Heads, gone func(name string) bool) (err error) {
-	for _, path := range s.pass(heads, gone) {
-		info, unknown := os.Stat(path)
-		if spare := path + spareSuffix; unknown == nil && info.Size() <= maxSpare && os.Rename(path, spare) == nil {
-			s.mu.Lock()
-			s.spares = append(s.spares, spare)
-			s.mu.Unlock()
+	for _, seg := range s.pass(heads, gone) {
+		path := seg.path()
+		if info, unknown := os.Stat(path); unknown == nil && info.Size() <= maxSpare && os.Rename(path, path+spareSuffix) == nil {
+			s.addSpare(seg.dir, path+spareSuffix)
 		} else {
 			err = errors.Join(err, os.RemoveAll(path))
 		}
 	}
-	s.mu.Lock()
-	kept := min(len(s.spares), sparesPerSession*len(s.sessions))
-	surplus := slices.Clone(s.spares[kept:])
-	s.spares = s.spares[:kept]
-	s.mu.Unlock()
-	for _, path := range surplus {
+	for _, path := range s.surplus() {
 		err = errors.Join(err, os.RemoveAll(path))
 	}
 	return err
 }
 
+func (s *Store) addSpare(dir, path string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if spares, attached := s.spares[dir]; attached {
+		s.spares[dir] = append(spares, path)
+	}
+}
+
+// surplus takes the spare files that no session will need from the lists, and returns their paths.
+func (s *Store) surplus() (paths []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wanted := map[string]int{}
+	for open := range s.sessions {
+		wanted[open.dir] += sparesPerSession
+	}
+	for dir, spares := range s.spares {
+		kept := min(len(spares), wanted[dir])
+		paths, s.spares[dir] = append(paths, spares[kept:]...), spares[:kept]
+	}
+	return paths
+}
+
 const spareSuffix = ".spare"
 
-// pass takes the segments that are not needed from the list, and returns their paths.
-func (s *Store) pass(heads Heads, gone func(name string) bool) (paths []string) {
+// pass takes the segments that are not needed from the list, and returns them.
+func (s *Store) pass(heads Heads, gone func(name string) bool) (passed []*segment) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	needed := map[*segment]bool{}
@@ -173,31 +172,39 @@ func (s *Store) pass(heads Heads, gone func(name string) bool) (paths []string) 
 	}
 	s.segments = slices.DeleteFunc(slices.Clone(s.segments), func(seg *segment) bool {
 		if !needed[seg] {
-			paths = append(paths, seg.path(s.dir))
+			passed = append(passed, seg)
 		}
 		return !needed[seg]
 	})
-	return paths
+	return passed
 }
 
 // begin starts the next segment of a session.
 func (s *Store) begin(of *session, h header) (*writer, error) {
+	if _, err := s.space.Journal(of.dir); err != nil { // no directory may be made in the place of a missing disk
+		return nil, err
+	}
 	s.mu.Lock()
 	s.last++
-	w, spare := &writer{segment: &segment{number: s.last, salt: rand.Uint32(), header: h}}, ""
+	w, spare := &writer{segment: &segment{dir: of.dir, number: s.last, salt: rand.Uint32(), header: h}}, ""
+	spares, attached := s.spares[w.dir]
+	if !attached {
+		s.mu.Unlock()
+		return nil, fmt.Errorf("the disk with %s is away", w.dir)
+	}
 	s.segments, of.segment = append(s.segments, w.segment), w.segment
-	if n := len(s.spares); n > 0 {
-		spare, s.spares = s.spares[n-1], s.spares[:n-1]
+	if n := len(spares); n > 0 {
+		spare, s.spares[w.dir] = spares[n-1], spares[:n-1]
 	}
 	s.mu.Unlock()
 	var err error
 	if spare != "" {
-		err = os.Rename(spare, w.path(s.dir))
-	} else if err = os.MkdirAll(s.dir, 0o700); err == nil {
-		err = durable.SyncDir(filepath.Dir(s.dir))
+		err = os.Rename(spare, w.path())
+	} else if err = os.MkdirAll(w.dir, 0o700); err == nil {
+		err = durable.SyncDir(filepath.Dir(w.dir))
 	}
 	if err == nil {
-		w.file, err = os.OpenFile(w.path(s.dir), os.O_WRONLY|os.O_CREATE, 0o600)
+		w.file, err = os.OpenFile(w.path(), os.O_WRONLY|os.O_CREATE, 0o600)
 	}
 	if err != nil {
 		s.mu.Lock()

@@ -33,12 +33,19 @@ func headsOf(text string) Heads {
 	return heads
 }
 
-func open(dir string) *Store {
-	return must(OpenStore(dir, free(1<<40, 1<<40)))
+// attached is a store that writes into one of its directories.
+type attached struct {
+	*Store
+	dir string
 }
 
-func free(journal, pool int64) Space {
-	return Space{func() (int64, error) { return journal, nil }, func(string) (int64, error) { return pool, nil }}
+func open(dir string) attached { return openWith(dir, 1<<40, 1<<40) }
+
+// openWith returns a store that has so many bytes free for its journals, and in each pool.
+func openWith(dir string, journal, pool int64) attached {
+	s := NewStore(Space{func(string) (int64, error) { return journal, nil }, func(string) (int64, error) { return pool, nil }})
+	must(0, s.Attach(dir))
+	return attached{s, dir}
 }
 
 func keepAll(string) bool { return false }
@@ -50,10 +57,10 @@ type primary struct {
 }
 
 // send begins a session with words: marks as "a1,b2", files to create as "a:name", and "!" for a barrier.
-func send(s *Store, volumes []string, words string) *primary {
+func send(s attached, volumes []string, words string) *primary {
 	ours, theirs := net.Pipe()
 	p := &primary{Conn: ours}
-	go func() { _ = s.Receive(theirs, volumes, func() error { return nil }) }()
+	go func() { _ = s.Receive(theirs, s.dir, volumes, func() error { return nil }) }()
 	go func() {
 		in := NewReader(ours)
 		for f, err := in.Next(); err == nil && f.Kind() == KindConfirm; f, err = in.Next() {
@@ -78,7 +85,7 @@ func (p *primary) send(words string) {
 	synctest.Wait()
 }
 
-func replayed(t *testing.T, s *Store, heads, name string) (string, error) {
+func replayed(t *testing.T, s attached, heads, name string) (string, error) {
 	dir := t.TempDir()
 	err := s.Replay(t.Context(), headsOf(heads), name, dir)
 	var names []string
@@ -110,7 +117,7 @@ func TestWhatFollowsAHead(t *testing.T) {
 				}
 				must(0, s.Trim(headsOf(tt.heads), keepAll))
 				for name, want := range map[string]string{"a": tt.a, "b": tt.b} {
-					for _, s := range []*Store{open(dir), s} {
+					for _, s := range []attached{open(dir), s} {
 						if got, err := replayed(t, s, tt.heads, name); got != want || err != nil || want != "" && !s.Has(headsOf(tt.heads), name) {
 							t.Errorf("%s gets %q, %v; want %q", name, got, err, want)
 						}
@@ -158,10 +165,10 @@ func TestATornEndIsABeginningOfTheChanges(t *testing.T) {
 		s := open(dir)
 		p := send(s, []string{"a"}, "a1 a:p a:q a:r a:s a:t a2 !")
 		must(0, s.Trim(headsOf("a2"), keepAll))
-		before := must(os.ReadFile(s.spares[0]))
+		before := must(os.ReadFile(s.spares[s.dir][0]))
 		p.send("a3 a:x a:y !")
 		p.Close()
-		path, seen := s.segments[1].path(dir), map[string]bool{}
+		path, seen := s.segments[1].path(), map[string]bool{}
 		after := must(os.ReadFile(path))
 		for n := range after {
 			must(0, os.WriteFile(path, append(after[:n:n], before[n:]...), 0o600))
@@ -183,7 +190,7 @@ func TestDamageBeforeTheEndIsNotReplayedInSilence(t *testing.T) {
 		dir := t.TempDir()
 		s := open(dir)
 		send(s, []string{"a"}, "a1 a:x a:y a2 a:z !").Close()
-		path := s.segments[0].path(dir)
+		path := s.segments[0].path()
 		must(0, os.Truncate(path, must(os.Stat(path)).Size()-1))
 		if _, err := replayed(t, s, "a1", "a"); err == nil || !strings.Contains(err.Error(), path) {
 			t.Errorf("the replay ends with %v", err)
@@ -192,8 +199,8 @@ func TestDamageBeforeTheEndIsNotReplayedInSilence(t *testing.T) {
 }
 
 func TestAFullDiskTakesNoJournal(t *testing.T) {
-	s := must(OpenStore(t.TempDir(), free(1<<20, 1<<40)))
-	if err := s.Admits(nil); !errors.Is(err, syscall.ENOSPC) {
+	s := openWith(t.TempDir(), 1<<20, 1<<40)
+	if err := s.Admits(s.dir, nil); !errors.Is(err, syscall.ENOSPC) {
 		t.Error(err)
 	}
 }
@@ -219,6 +226,36 @@ func FuzzChange(f *testing.F) {
 			if again := must(ParseChange(Frame(c.Append(nil)).Payload())); !reflect.DeepEqual(c, again) {
 				t.Errorf("%+v is read back as %+v", c, again)
 			}
+		}
+	})
+}
+
+// The store has numbered other segments alike while the pool was away.
+func TestAPoolReturnsWithItsJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		own, pool := t.TempDir(), t.TempDir()
+		before := open(pool)
+		session := send(before, []string{"a"}, "a1 a:x !")
+		before.Retain(nil)
+		if synctest.Wait(); !before.Unused() || session.Close() != nil {
+			t.Error("the store still uses the pool that is away")
+		}
+
+		s := open(own)
+		defer send(s, []string{"b"}, "b1 b:y b2 b:z !").Close()
+		must(0, s.Attach(pool))
+		for name, want := range map[string]string{"a": "x", "b": "yz"} {
+			if got, err := replayed(t, s, "a1 b1", name); got != want || err != nil {
+				t.Errorf("%s has %q: %v", name, got, err)
+			}
+		}
+
+		defer send(s, []string{"a"}, "a2 a:w !").Close() // in the other directory
+		if must(0, s.Trim(headsOf("a1 b1"), keepAll)); !s.Needs(pool, "a") {
+			t.Error("the pool is not needed before the next snapshot has arrived")
+		}
+		if must(0, s.Trim(headsOf("a2 b1"), keepAll)); s.Needs(pool, "a") || len(must(os.ReadDir(pool))) > 0 {
+			t.Error("the pool still has a journal")
 		}
 	})
 }

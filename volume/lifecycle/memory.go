@@ -42,7 +42,7 @@ type Memory struct {
 // Ack is what another peer has of a volume.
 type Ack struct {
 	Head    Position
-	At      time.Duration // when that was last all that there was
+	At      time.Duration // when that, with the journal after it, was last all that there was
 	Heard   time.Duration // when the peer last said so
 	Offered bool          // it may have got a head from this process
 	// Failing and Failed are the first and the last of the syncs that have failed since one has succeeded.

@@ -53,6 +53,9 @@ func Wake(v *View) (in time.Duration) {
 		if active := g.only(p.is(active)); len(active) > 0 {
 			in = min(in, p.due(active)-p.Now)
 		}
+		if g.any(p.served) {
+			in = min(in, Every) // for [Memories.Confirmed]
+		}
 		for _, peer := range g.copies() {
 			if g.inSync(peer) && !p.has(g, peer) && p.lag(g, peer) > 0 {
 				in = 0 // its time is running

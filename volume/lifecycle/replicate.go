@@ -43,7 +43,11 @@ func (p *planner) due(g group) time.Duration {
 	if p.yielding(g) { // its pods are about to be killed, and the failover is to have what they wrote last
 		return checked + max(min(rest, p.limit(g)/2), time.Second)
 	}
-	return checked + max(min(max(every, rest), p.limit(g)/2), Every)
+	least := Every
+	if p.quiet(g) {
+		least = quietEvery
+	}
+	return checked + max(min(max(every, rest), p.limit(g)/2), least)
 }
 
 // yielding tells whether the pods of a group end with a lease that this peer does not renew.

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"errors"
 	"slices"
+	"time"
 )
 
 // Synchrony says whether a volume's copy has a write before that is acknowledged; "": it does not.
@@ -26,6 +27,8 @@ type Journal struct {
 	// Long: so much was written since the last snapshot that the next one is due. It takes the mirrors' room, and the
 	// time of a failover.
 	Long bool
+	// Short reports that a replay would be quick, so that the next snapshot can wait.
+	Short bool
 }
 
 // Mirror is a peer that gets a journal, or is waited for.
@@ -38,6 +41,8 @@ type Mirror struct {
 	Exact, Optional bool
 	// Stalled: a write has waited for it for too long.
 	Stalled bool
+	// Lag is the age of the oldest change, synced or not, that a following peer has not confirmed; 0: there is none.
+	Lag time.Duration
 }
 
 // Lenient tells whether the primary of a synchronous volume goes on without a copy that it cannot reach, and may not have

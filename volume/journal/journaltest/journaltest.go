@@ -4,6 +4,7 @@ package journaltest
 import (
 	"errors"
 	"io"
+	"math"
 	"net"
 	"os"
 	"slices"
@@ -17,8 +18,8 @@ import (
 // Write leaves a journal in dir, in which a volume gets a file with some text after a snapshot.
 func Write(t *testing.T, dir, volume, snapshot, file, text string) {
 	t.Helper()
-	store, err := journal.OpenStore(dir, journal.Space{})
-	if err != nil {
+	store := journal.NewStore(journal.Space{Journal: func(string) (int64, error) { return math.MaxInt64, nil }})
+	if err := store.Attach(dir); err != nil {
 		t.Fatal(err)
 	}
 	mark, err := journal.JSON(journal.KindMark, journal.Heads{volume: {Epoch: 1, Snapshot: snapshot}})
@@ -33,7 +34,7 @@ func Write(t *testing.T, dir, volume, snapshot, file, text string) {
 		_, _ = primary.Write(slices.Concat([]byte(mark), create.Append(nil), write.Append(nil))) // the session fails with it
 		primary.Close()
 	}()
-	if err := store.Receive(mirror, []string{volume}, func() error { return nil }); !errors.Is(err, io.EOF) {
+	if err := store.Receive(mirror, dir, []string{volume}, func() error { return nil }); !errors.Is(err, io.EOF) {
 		t.Fatal(err)
 	}
 }

@@ -20,8 +20,15 @@ import (
 // restart of a daemon.
 const patience = 3 * time.Second
 
-// longJournal is after how many bytes a snapshot is due. A small board replays them in a few seconds.
-const longJournal = 128 << 20
+const (
+	// longJournal is after how many bytes a snapshot is due. A small board replays them in a few seconds.
+	longJournal = 128 << 20
+	// shortJournal is the [journal.ReplayCost] up to which snapshots may be rare: about 8,000 small changes.
+	shortJournal = 32 << 20
+)
+
+// backlog measures the changes since the last mark.
+type backlog struct{ bytes, cost int64 }
 
 // feed is the daemon's end of the gate's journal of some volumes. All that it knows ends with its connection.
 type feed struct {
@@ -39,12 +46,14 @@ type feed struct {
 	mu       sync.Mutex
 	plan     lifecycle.Mirroring
 	peers    map[string]*follower
-	barrier  uint64     // the last one that the gate has sent
-	unmarked int64      // bytes since the last mark
+	barrier  uint64 // the last one that the gate has sent
+	unmarked backlog
 	order    gate.Order // what the gate is to be told
 	telling  gate.Order // what it may have been told
 	told     gate.Order
 	watch    *time.Timer // for stalls; nil: nobody owes an answer
+
+	checkpointDue bool // a timer will call checkpoint
 }
 
 // follower is a peer that gets the journal, or is required.
@@ -108,26 +117,41 @@ func (f *feed) read(conn net.Conn) error {
 	}
 }
 
-// pass gives a frame to the sessions that have begun.
+// pass gives a change or a barrier to the sessions that have begun. A nil frame only flushes them.
 func (f *feed) pass(frame journal.Frame, flush bool) {
 	f.sending.Lock()
 	defer f.sending.Unlock()
+	barrier := frame != nil && frame.Kind() == journal.KindBarrier
 	f.mu.Lock()
-	if frame != nil && frame.Kind() == journal.KindBarrier {
+	sessions := slices.DeleteFunc(f.sessions(), func(s *session) bool { return s.heads == nil })
+	if barrier {
 		f.barrier = frame.Number()
 		f.advance()
+	} else if frame != nil {
+		f.count(frame, sessions)
 	}
-	if f.unmarked < longJournal {
-		if f.unmarked += int64(len(frame)); f.unmarked >= longJournal {
-			f.cfg.Changed()
-		}
-	}
-	sessions := f.sessions()
 	f.mu.Unlock()
 	for _, s := range sessions {
-		if s.heads != nil {
-			s.write(frame, flush)
+		if barrier {
+			frame = f.nextBarrier(s)
 		}
+		s.write(frame, flush)
+	}
+}
+
+// count notes a change that some sessions are about to get. Called with mu.
+func (f *feed) count(change journal.Frame, sessions []*session) {
+	wasLong := f.unmarked.bytes >= longJournal
+	f.unmarked = backlog{f.unmarked.bytes + int64(len(change)), f.unmarked.cost + journal.ReplayCost(change)}
+	if !wasLong && f.unmarked.bytes >= longJournal {
+		f.cfg.Changed()
+	}
+	for _, s := range sessions {
+		s.receipts.change()
+	}
+	if len(sessions) > 0 && !f.checkpointDue {
+		f.checkpointDue = true
+		time.AfterFunc(lifecycle.Every, f.checkpoint)
 	}
 }
 
@@ -270,13 +294,13 @@ func (f *feed) findStalls() {
 }
 
 // confirmed notes a peer's answer.
-func (f *feed) confirmed(name string, p *follower, s *session, barrier uint64) {
+func (f *feed) confirmed(name string, p *follower, s *session, number uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.ctx.Err() != nil {
 		return
 	}
-	before := f.mirror(name, p)
+	before, barrier := f.mirror(name, p), s.receipts.confirm(number)
 	if barrier > p.confirmed || !s.confirmed {
 		p.owes = time.Time{}
 	}
@@ -296,14 +320,22 @@ func (f *feed) mirror(name string, p *follower) lifecycle.Mirror {
 	}
 }
 
-func (f *feed) mirrors() (_ map[string]lifecycle.Mirror, long bool) {
+// describe returns the state of the journal, without its path.
+func (f *feed) describe() lifecycle.Journal {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all := map[string]lifecycle.Mirror{}
-	for name, p := range f.peers {
-		all[name] = f.mirror(name, p)
+	j := lifecycle.Journal{
+		Mirrors: map[string]lifecycle.Mirror{},
+		Long:    f.unmarked.bytes >= longJournal && len(f.sessions()) > 0, Short: f.unmarked.cost < shortJournal,
 	}
-	return all, f.unmarked >= longJournal && len(f.sessions()) > 0
+	for name, p := range f.peers {
+		m := f.mirror(name, p)
+		if m.Following {
+			m.Lag = p.session.receipts.lag()
+		}
+		j.Mirrors[name] = m
+	}
+	return j
 }
 
 func (f *feed) failures() map[string]error {

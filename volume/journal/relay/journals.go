@@ -199,10 +199,11 @@ func (j *Journals) State(mounts map[string]string) map[string]lifecycle.Journal 
 	}
 	all := map[string]lifecycle.Journal{}
 	for name, at := range mounts {
-		state := lifecycle.Journal{Path: at}
+		var state lifecycle.Journal
 		if f := j.feedOf(name); f != nil {
-			state.Mirrors, state.Long = f.mirrors()
+			state = f.describe()
 		}
+		state.Path = at
 		all[name] = state
 	}
 	return all

@@ -35,16 +35,18 @@ type site struct {
 	gate   *gate.Gate
 	volume *gate.Volume
 	store  *journal.Store
+	dir    string
 	cut    atomic.Bool
 	stop   func()
 	files  int
 }
 
 func newSite(t *testing.T) *site {
-	s := &site{T: t, store: must(journal.OpenStore(t.TempDir(), journal.Space{
-		Journal: func() (int64, error) { return 1 << 40, nil },
+	s := &site{T: t, dir: t.TempDir(), store: journal.NewStore(journal.Space{
+		Journal: func(string) (int64, error) { return 1 << 40, nil },
 		Volume:  func(string) (int64, error) { return 1 << 40, nil },
-	}))}
+	})}
+	must(0, s.store.Attach(s.dir))
 	s.gate = gate.New("/run", func(v *gate.Volume, _ string) (func() error, error) {
 		s.volume = v
 		return func() error { return nil }, nil
@@ -78,7 +80,7 @@ func (s *site) start() {
 	s.Journals = New(Config{Gate: s, Changed: func() {}, Log: slog.New(slog.DiscardHandler),
 		Connect: func(_ context.Context, _ string, volumes []string) (io.ReadWriteCloser, error) {
 			ours, theirs := net.Pipe()
-			go func() { _ = s.store.Receive(theirs, volumes, func() error { return nil }) }()
+			go func() { _ = s.store.Receive(theirs, s.dir, volumes, func() error { return nil }) }()
 			return cable{ours, s}, nil
 		}})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -94,13 +96,17 @@ func (s *site) steer(m lifecycle.Mirroring) {
 	synctest.Wait()
 }
 
-// write creates a file and syncs it. The result tells whether that has returned.
-func (s *site) write() (acknowledged func() bool) {
+func (s *site) create() {
 	s.files++
 	attr := journal.Attr{Mode: unix.S_IFREG | 0o600}
 	must(0, s.volume.Change(func(apply gate.Maker) error {
 		return apply(&journal.Change{Op: journal.Create, Path: fmt.Sprint(s.files), Attr: attr}, journal.NoFile)
 	}))
+}
+
+// write creates a file and syncs it. The result tells whether that has returned.
+func (s *site) write() (acknowledged func() bool) {
+	s.create()
 	var done atomic.Bool
 	go func() { done.Store(s.volume.Sync().Wait(nil) == nil) }()
 	return func() bool { synctest.Wait(); return done.Load() }
@@ -154,6 +160,26 @@ func TestWhatIsAcknowledgedIsReplayed(t *testing.T) {
 		must(0, s.store.Replay(t.Context(), heads("1"), "v", dir))
 		s.want(len(must(os.ReadDir(dir))) == 2, "the replay has both")
 		s.want(!s.write()(), "nothing is acknowledged after it")
+	})
+}
+
+func TestChangesWithoutASyncAreSentAtOnceAndConfirmedLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := mirrored(t)
+		s.create()
+		time.Sleep(5 * time.Second)
+		s.want(s.h2().Lag > 4*time.Second, "the change is not confirmed yet")
+		time.Sleep(lifecycle.Every)
+		s.want(s.h2().Lag == 0, "then it is")
+
+		s.create()
+		time.Sleep(2 * time.Millisecond)
+		s.cut.Store(true)
+		time.Sleep(time.Minute)
+		s.want(s.h2().Lag >= time.Minute && !s.h2().Stalled, "a silent peer lags, and holds nobody up")
+		dir := t.TempDir()
+		must(0, s.store.Replay(t.Context(), heads("1"), "v", dir))
+		s.want(len(must(os.ReadDir(dir))) == 2, "it has the change from just before the cut")
 	})
 }
 

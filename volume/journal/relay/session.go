@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/backoff"
@@ -23,6 +24,7 @@ type session struct {
 
 	// Guarded by the feed's mu.
 	begun, confirmed bool
+	receipts         receipts
 }
 
 const (
@@ -114,6 +116,26 @@ func (s *session) write(frame journal.Frame, flush bool) {
 	}
 }
 
+// nextBarrier returns a barrier for a session, which stands for the gate's last one too. Called with sending.
+func (f *feed) nextBarrier(s *session) journal.Frame {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return journal.Numbered(journal.KindBarrier, s.receipts.barrier(f.barrier))
+}
+
+// checkpoint has the peers sync and confirm the changes that no sync has followed. A late answer is no stall, since nobody waits.
+func (f *feed) checkpoint() {
+	f.sending.Lock()
+	defer f.sending.Unlock()
+	f.mu.Lock()
+	f.checkpointDue = false
+	sessions := slices.DeleteFunc(f.sessions(), func(s *session) bool { return s.receipts.since.IsZero() })
+	f.mu.Unlock()
+	for _, s := range sessions {
+		s.write(f.nextBarrier(s), true)
+	}
+}
+
 // endSessions has no answer of the peers count any more.
 func (f *feed) endSessions(why error) {
 	f.mu.Lock()
@@ -161,8 +183,8 @@ func (f *feed) mark(heads journal.Heads) error {
 	f.sending.Lock()
 	defer f.sending.Unlock()
 	f.mu.Lock()
-	sessions, barrier := f.sessions(), f.barrier
-	f.unmarked = 0
+	sessions := f.sessions()
+	f.unmarked = backlog{}
 	for _, s := range sessions {
 		s.begun = true
 	}
@@ -171,7 +193,7 @@ func (f *feed) mark(heads journal.Heads) error {
 		if first := s.heads == nil; !maps.Equal(s.heads, heads) { // so an idle volume writes nothing
 			s.heads = heads
 			if s.write(mark, !first); first {
-				s.write(journal.Numbered(journal.KindBarrier, barrier), true) // the snapshots have all before it
+				s.write(f.nextBarrier(s), true) // the snapshots have all before it
 			}
 		}
 	}

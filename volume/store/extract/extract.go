@@ -51,9 +51,7 @@ func Open(path string, overlay func() (program string, err error)) (*Disk, error
 	d := &Disk{Nearby: nearby, Items: []*Item{}}
 	for _, dir := range dirs {
 		pool := pools.Read(dir, overlay)
-		for _, other := range dirs { // the default pool has the journal of all
-			pool.AddJournal(other)
-		}
+		pool.AddJournals(dirs) // the default pool has the journal of a group that is in several pools
 		d.add(pool)
 	}
 	d.arrange()

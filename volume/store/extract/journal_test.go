@@ -17,9 +17,11 @@ func TestAReplicaComesBackWithItsJournal(t *testing.T) {
 	const ledger = `{"version": 1, "entries": {"pvc-2": {"writable": %t}}}`
 	for name, tt := range map[string]struct {
 		files, writable, passed bool
+		inPool                  bool
 		want                    string
 	}{
 		"a replica":                   {want: "synced"},
+		"a pool with its own journal": {inPool: true, want: "synced"},
 		"a replay that was cut short": {files: true, want: "synced"},
 		"a primary after its replay":  {files: true, writable: true, want: "in the files"},
 		"a later snapshot":            {passed: true},
@@ -35,10 +37,12 @@ func TestAReplicaComesBackWithItsJournal(t *testing.T) {
 			if tt.files {
 				sh(t, string(store), "mkdir pvc-2/files; printf 'in the files' >pvc-2/files/row")
 			}
-			// The default pool has the journal of the other one.
-			data := filepath.Join(p.disk, "volumes")
-			must(t, os.MkdirAll(data+"/replicated/plain", 0o700))
-			must(t, os.WriteFile(data+"/ledger.json", fmt.Appendf(nil, ledger, tt.writable), 0o600))
+			data := p.dir
+			if !tt.inPool { // the default pool has the journal
+				data = filepath.Join(p.disk, "volumes")
+				must(t, os.MkdirAll(data+"/replicated/plain", 0o700))
+				must(t, os.WriteFile(data+"/ledger.json", fmt.Appendf(nil, ledger, tt.writable), 0o600))
+			}
 			journaltest.Write(t, filepath.Join(data, "replicated", journal.Dir), "pvc-2", head.ID, "row", "synced")
 
 			before, to := volumetest.Describe(t, p.disk), t.TempDir()

@@ -30,11 +30,12 @@ const replayed = readerPrefix + "journal"
 // Newest returns the directory with a volume's files, or else with its replica and the time of that. dir is "" if its pool works
 // and has neither. The directory is valid until the next call. The error is a [volume.ErrPoolAway] if the pool cannot be used.
 func (o *Offline) Newest(ctx context.Context, name string) (dir string, taken time.Time, err error) {
-	store, err := o.store(name)
-	if store == nil {
+	d, err := o.disk(name)
+	if d == nil {
 		return "", taken, err
 	}
-	m, err := readMirror(o.Dir)
+	store := d.store
+	m, err := readMirror(o.Dir, d.dir)
 	if err != nil {
 		return "", taken, err
 	}
@@ -71,15 +72,15 @@ func (o *Offline) replay(ctx context.Context, store Store, data Data) (dir strin
 	return dir, data.Changes.Replay(ctx, dir)
 }
 
-// store opens the store of the pool that has a volume; nil: that pool has none.
-func (o *Offline) store(name string) (Store, error) {
+// disk returns the pool that has a volume, with its store open; nil: that pool has no store.
+func (o *Offline) disk(name string) (*disk, error) {
 	x, err := readIndex(o.Dir)
 	if err != nil {
 		return nil, err
 	}
 	pool := x.home(name)
 	if d := o.disks[pool]; d != nil {
-		return d.store, nil
+		return d, nil
 	}
 	d := newDisk(Config{Log: o.Log}, pool, entry{Dir: o.Dir})
 	if pool != volume.DefaultPool {
@@ -98,7 +99,7 @@ func (o *Offline) store(name string) (Store, error) {
 		o.disks = map[string]*disk{}
 	}
 	o.disks[pool] = d
-	return d.store, nil
+	return d, nil
 }
 
 // Dirs returns the directories of a peer's pools beside the default one, which is in dir, by their names.

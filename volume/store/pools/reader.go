@@ -81,9 +81,9 @@ func Read(dir string, overlay func() (program string, err error)) *Reader {
 	return r
 }
 
-// AddJournal adds to the pool's replicas the changes that the journal in a pool's directory has for them.
-func (r *Reader) AddJournal(dir string) {
-	m, err := readMirror(dir)
+// AddJournals adds to the pool's replicas the changes that the journals in the directories of some pools have for them.
+func (r *Reader) AddJournals(dirs []string) {
+	m, err := readMirror(dirs...)
 	if err != nil {
 		r.Faults = append(r.Faults, fmt.Errorf("the replicas of synchronous volumes lack their last writes: %w", err))
 	} else if r.store != nil {

@@ -49,15 +49,15 @@ func (s *Set) Withdrawal(name string) (*Withdrawal, error) {
 
 // Withdrawal is as [Set.Withdrawal].
 func (o *Offline) Withdrawal(name string) (*Withdrawal, error) {
-	store, err := o.store(name)
+	d, err := o.disk(name)
 	if err != nil {
 		return nil, err
 	}
-	x, err := readIndex(o.Dir)
-	if err != nil {
-		return nil, err
+	var store Store // nil without a pool
+	if d != nil {
+		store = d.store
 	}
-	return newWithdrawal(name, o.disks[x.home(name)], store, o.Dir)
+	return newWithdrawal(name, d, store, o.Dir)
 }
 
 func newWithdrawal(name string, d *disk, store Store, dir string) (*Withdrawal, error) {

@@ -1,0 +1,37 @@
+package lifecycle
+
+import (
+	"slices"
+	"time"
+)
+
+// quietEvery is the time between the snapshots of a group whose journal is short and keeps all replicas up to date. Each snapshot
+// costs a btrfs commit on each peer, which writes far more than such a journal.
+const quietEvery = 5 * time.Minute
+
+// quiet reports whether the snapshots of a group may be [quietEvery] apart. A journal is confirmed and noted every [Every],
+// which is too seldom for a bound below the default.
+func (p *planner) quiet(g group) bool {
+	limit, copies := p.limit(g), g.copies()
+	return g.all(func(r *Record) bool { return p.Journals[r.Name].Short && r.Every == 0 }) &&
+		limit >= DefaultMaxLag-margin && len(copies) > 0 && !slices.ContainsFunc(copies, func(peer string) bool {
+		return !g.inSync(peer) || !g.mirrored(peer) || !p.mirror(g, peer).Following || p.lag(g, peer) >= limit*2/3
+	})
+}
+
+// Confirmed notes up to which time the mirrors have the journals. That counts only for a mirror that has the head, and only while
+// snapshots are taken: nothing else ends a journal.
+func (m Memories) Confirmed(journals map[string]Journal, now time.Duration) {
+	for name, journal := range journals {
+		mem := m.get(name)
+		if mem.Checked == 0 || now-mem.Checked > quietEvery {
+			continue
+		}
+		for peer, mirror := range journal.Mirrors {
+			if ack := mem.Acks[peer]; mirror.Following && ack.Head.Snapshot == mem.Head {
+				ack.At = max(ack.At, now-mirror.Lag)
+				mem.Acks[peer] = ack
+			}
+		}
+	}
+}
