@@ -84,6 +84,7 @@ func groups() []group {
 		bigVolume("bigvolume-unlimited", "rookery.io/size-limit: none"),
 		{"pgbench", measurePgbench, false},
 		{"synchronous", measureSynchronous, false},
+		{"journal", measureJournal, false},
 		{"wear", measureWear, false},
 		{"mount", measureMount, false},
 		{"folder", measureFolder, false},

@@ -15,15 +15,8 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// measureSynchronous is what a synchronous volume costs. But for pgbench, the yardstick is the same volume while it is
-// not synchronous.
-func measureSynchronous(ctx context.Context, b *bench) ([]figure, error) {
-	rate, err := b.pgbenchOn(ctx, volume.SynchronousClass)
-	if err != nil {
-		return nil, err
-	}
-	rate.name, rate.budget = "synchronous/pgbench", 0.22 // measured: 0.27 to 0.30; the goal is 0.4
-	all := []figure{rate}
+// measureSynchronous compares the memory, the writes at rest and the failover of a volume with and without synchrony.
+func measureSynchronous(ctx context.Context, b *bench) (all []figure, err error) {
 	err = b.inLab(ctx, lab.Options{Peers: 3, Fragile: true, Tied: true}, func(l *lab.Lab) error {
 		site, err := loss.Deploy(ctx, l, "localhost/busybox:1")
 		if err != nil {
@@ -35,7 +28,7 @@ func measureSynchronous(ctx context.Context, b *bench) ([]figure, error) {
 			return err
 		}
 		failover, err := own.synchronousFailover(ctx, site)
-		all = append(append(all, atRest...), failover)
+		all = append(atRest, failover)
 		return err
 	})
 	return all, err
