@@ -40,11 +40,11 @@ type journalJob struct {
 func journalJobs() []journalJob {
 	const read = "tar c src | wc -c"
 	return []journalJob{
-		{"unpack", "", "tar xf ../tree.tar", true, 0.05, 0.1},
+		{"unpack", "", "tar xf ../tree.tar", true, 0.06, 0.1},
 		{"read", read, read, false, 0.5, 0.5},
 		{"find", "", "for i in {1..5}; do find src | wc -l; done", false, 0.3, 0.4},
-		{"delete", "", "rm -r src", true, 0.1, 0.25},
-		{"write", "", "dd if=../big of=big bs=1M conv=fsync status=none", true, 0.2, 0.5},
+		{"delete", "", "rm -r src", true, 0.18, 0.25},
+		{"write", "", "dd if=../big of=big bs=1M conv=fsync status=none", true, 0.28, 0.5},
 		{"sqlite", "rm big", "sqlite3 -bail db <../rows.sql; rm db", true, 0.1, 0.2},
 	}
 }
@@ -87,7 +87,7 @@ func measureJournal(ctx context.Context, b *bench) (all []figure, err error) {
 		return nil, err
 	}
 	rate, err := b.pgbenchOn(ctx, volume.SynchronousClass)
-	rate.name, rate.budget, rate.yardstick = "journal/pgbench", 0.22, rate.yardstick+"; the goal is 0.45"
+	rate.name, rate.budget, rate.yardstick = "journal/pgbench", 0.27, rate.yardstick+"; the goal is 0.45"
 	return append(all, rate), err
 }
 

@@ -58,7 +58,7 @@ func wearCases() []wearCase {
 		{name: "sqlite", writer: sqliteWriter, busy: 1, budget: 3},
 		{name: "sqlite-five", writer: sqliteWriter, busy: 5, budget: 15},
 		{name: "sqlite-full", writer: syncingWriter, busy: 1},
-		{name: "synchronous-log", writer: logWriter, busy: 1, mirrored: true},
+		{name: "synchronous-log", writer: logWriter, busy: 1, mirrored: true, budget: 0.6},
 		{name: "synchronous-sqlite", writer: sqliteWriter, busy: 1, mirrored: true},
 		{name: "synchronous-sqlite-full", writer: syncingWriter, busy: 1, mirrored: true},
 	}
@@ -71,7 +71,7 @@ func measureWear(ctx context.Context, b *bench) (all []figure, _ error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", wearVariable, err)
 	}
-	length, err := time.ParseDuration(cmp.Or(os.Getenv(wearForVariable), "3m"))
+	length, err := time.ParseDuration(cmp.Or(os.Getenv(wearForVariable), "5m"))
 	if err != nil || length <= 0 {
 		return nil, fmt.Errorf("%s is no length of time: write it as 90s or 5m", wearForVariable)
 	}

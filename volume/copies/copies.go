@@ -209,7 +209,8 @@ func (c *Copier) apply(ctx context.Context) error {
 	}
 	err = errors.Join(c.mirrored.attach(), c.age(false), c.scan(records))
 	c.plan(ctx, records, c.surroundings(records))
-	return errors.Join(err, c.mirrored.trim())
+	c.mirrored.trim()
+	return err
 }
 
 func (c *Copier) plan(ctx context.Context, records records, around surroundings) {

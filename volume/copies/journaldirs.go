@@ -84,11 +84,11 @@ func (c *Copier) ReleaseJournal(ctx context.Context, name string) (done func(), 
 	dirs, store := &c.mirrored.dirs, c.mirrored.store
 	done = func() { dirs.moving.Delete(name); c.Changed() }
 	dirs.moving.Store(name, true)
-	c.Changed()
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for dir := dirs.ofPool(name); dir != dirs.ofDefaultPool() && (!store.Attached(dir) || store.Needs(dir, name)); {
-		if !backoff.Sleep(ctx, 100*time.Millisecond) {
+		c.Changed() // only a plan trims the store, and the new session of an idle volume causes none
+		if !backoff.Sleep(ctx, 200*time.Millisecond) {
 			done()
 			return nil, fmt.Errorf("its journal is still in that pool, because its primary sends no snapshot: %w", ctx.Err())
 		}

@@ -21,6 +21,7 @@ type mirrored struct {
 	job
 	dirs     journalDirs
 	store    *journal.Store
+	trimmed  chan struct{} // wakes sweep
 	sessions sync.WaitGroup
 
 	mu     sync.Mutex
@@ -29,7 +30,7 @@ type mirrored struct {
 }
 
 func newMirrored(j job) *mirrored {
-	m := &mirrored{job: j, dirs: journalDirs{cfg: j.cfg}}
+	m := &mirrored{job: j, dirs: journalDirs{cfg: j.cfg}, trimmed: make(chan struct{}, 1)}
 	m.store = journal.NewStore(journal.Space{Journal: m.dirs.room, Volume: m.roomFor})
 	return m
 }
@@ -60,11 +61,25 @@ func (m *mirrored) run(ctx context.Context) {
 	m.mu.Lock()
 	m.life = ctx
 	m.mu.Unlock()
-	<-ctx.Done()
+	m.sweep(ctx)
 	m.mu.Lock()
 	m.life = nil
 	m.mu.Unlock()
 	m.sessions.Wait()
+}
+
+// sweep deletes the files of old journals until ctx ends. No plan waits for that, since the disk of a pool may hang.
+func (m *mirrored) sweep(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.trimmed:
+			if err := m.store.Sweep(); err != nil {
+				m.cfg.Log.Warn("old journals are not deleted before the daemon restarts", "err", err)
+			}
+		}
+	}
 }
 
 func headsOf(v *lifecycle.View) journal.Heads {
@@ -91,9 +106,9 @@ func (m *mirrored) describe(v *lifecycle.View) {
 }
 
 // trim tells the store of this peer's heads.
-func (m *mirrored) trim() error {
+func (m *mirrored) trim() {
 	if m.store.Unused() {
-		return nil
+		return
 	}
 	var heads journal.Heads
 	synced, needed := false, map[string]bool{}
@@ -104,7 +119,11 @@ func (m *mirrored) trim() error {
 			needed[r.Name] = !r.Ending && (has || r.Primary() == v.Self || slices.Contains(r.Copies, v.Self))
 		}
 	})
-	return m.store.Trim(heads, func(name string) bool { return synced && !needed[name] })
+	m.store.Trim(heads, func(name string) bool { return synced && !needed[name] })
+	select {
+	case m.trimmed <- struct{}{}:
+	default:
+	}
 }
 
 // replay implements [ledger.Disk].

@@ -14,7 +14,7 @@ func TestNothingIsConfirmedThatThePoolCannotReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const spare = 20 << 20 // and as much again, which a long journal has to leave
 		s := openWith(t.TempDir(), 1<<40, leastRoom+2*spare)
-		must(0, s.Trim(headsOf("a1"), keepAll))
+		s.trim(headsOf("a1"), keepAll)
 		p := send(s, []string{"a"}, "a1 a:file")
 		defer p.Close()
 		write := (&Change{Op: Write, Volume: "a", Path: "file", Data: make([]byte, 256<<10)}).Append(nil)
@@ -34,7 +34,7 @@ func TestNothingIsConfirmedThatThePoolCannotReplay(t *testing.T) {
 		if err := s.Admits(s.dir, []string{"b"}); err != nil {
 			t.Errorf("another volume's session is refused too: %v", err)
 		}
-		if must(0, s.Trim(headsOf("a2"), keepAll)); s.Admits(s.dir, []string{"a"}) != nil {
+		if s.trim(headsOf("a2"), keepAll); s.Admits(s.dir, []string{"a"}) != nil {
 			t.Error("after the next snapshot no session is admitted")
 		}
 	})

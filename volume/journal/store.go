@@ -16,12 +16,13 @@ import (
 )
 
 // Store has the journals that a peer has received as a mirror, in one directory for each pool. Its methods may be called
-// concurrently, and only [Store.Attach], [Store.Replay], [Store.Trim] and [Store.Receive] wait for a disk.
+// concurrently, and only [Store.Attach], [Store.Replay], [Store.Sweep] and [Store.Receive] wait for a disk.
 type Store struct {
 	space Space
 
 	mu       sync.Mutex
 	segments []*segment          // by number
+	passed   []*segment          // whose files are still there
 	last     uint64              // of those numbers
 	spares   map[string][]string // paths of files to be used again; each attached directory has an entry
 	heads    Heads               // as of the last Trim
@@ -49,7 +50,7 @@ func (s *Store) Unused() bool {
 			return false
 		}
 	}
-	return len(s.segments)+len(s.sessions) == 0
+	return len(s.segments)+len(s.passed)+len(s.sessions) == 0
 }
 
 // Has tells whether there may be changes of a volume after its head. heads are all that this peer has.
@@ -110,12 +111,17 @@ func (s *Store) each(ctx context.Context, heads Heads, name string, do func(*Cha
 	return nil
 }
 
-// Trim says which heads this peer has, durably, and deletes the segments that they have passed. A volume without a head
-// keeps its segments unless it is gone: its disk may only be away.
-func (s *Store) Trim(heads Heads, gone func(name string) bool) (err error) {
-	for _, seg := range s.pass(heads, gone) {
+// Sweep deletes the files of the segments that [Store.Trim] has passed, or keeps them to be used again.
+func (s *Store) Sweep() (err error) {
+	s.mu.Lock()
+	passed := s.passed
+	s.passed = nil
+	s.mu.Unlock()
+	for _, seg := range passed {
 		path := seg.path()
-		if info, unknown := os.Stat(path); unknown == nil && info.Size() <= maxSpare && os.Rename(path, path+spareSuffix) == nil {
+		if !s.Attached(seg.dir) {
+			continue // it is read again when its disk is back
+		} else if info, unknown := os.Stat(path); unknown == nil && info.Size() <= maxSpare && os.Rename(path, path+spareSuffix) == nil {
 			s.addSpare(seg.dir, path+spareSuffix)
 		} else {
 			err = errors.Join(err, os.RemoveAll(path))
@@ -152,8 +158,9 @@ func (s *Store) surplus() (paths []string) {
 
 const spareSuffix = ".spare"
 
-// pass takes the segments that are not needed from the list, and returns them.
-func (s *Store) pass(heads Heads, gone func(name string) bool) (passed []*segment) {
+// Trim says which heads this peer has, durably, and leaves the segments that they have passed to [Store.Sweep]. A volume without
+// a head keeps its segments unless it is gone: its disk may only be away.
+func (s *Store) Trim(heads Heads, gone func(name string) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	needed := map[*segment]bool{}
@@ -172,11 +179,10 @@ func (s *Store) pass(heads Heads, gone func(name string) bool) (passed []*segmen
 	}
 	s.segments = slices.DeleteFunc(slices.Clone(s.segments), func(seg *segment) bool {
 		if !needed[seg] {
-			passed = append(passed, seg)
+			s.passed = append(s.passed, seg)
 		}
 		return !needed[seg]
 	})
-	return passed
 }
 
 // begin starts the next segment of a session.

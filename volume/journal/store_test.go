@@ -48,6 +48,11 @@ func openWith(dir string, journal, pool int64) attached {
 	return attached{s, dir}
 }
 
+func (s attached) trim(heads Heads, gone func(string) bool) {
+	s.Trim(heads, gone)
+	must(0, s.Sweep())
+}
+
 func keepAll(string) bool { return false }
 
 // primary is the other end of a session.
@@ -115,7 +120,7 @@ func TestWhatFollowsAHead(t *testing.T) {
 				for words := range strings.SplitSeq(tt.sessions, "|") {
 					defer send(s, []string{"a", "b"}, words+" !").Close()
 				}
-				must(0, s.Trim(headsOf(tt.heads), keepAll))
+				s.trim(headsOf(tt.heads), keepAll)
 				for name, want := range map[string]string{"a": tt.a, "b": tt.b} {
 					for _, s := range []attached{open(dir), s} {
 						if got, err := replayed(t, s, tt.heads, name); got != want || err != nil || want != "" && !s.Has(headsOf(tt.heads), name) {
@@ -164,7 +169,7 @@ func TestATornEndIsABeginningOfTheChanges(t *testing.T) {
 		dir := t.TempDir()
 		s := open(dir)
 		p := send(s, []string{"a"}, "a1 a:p a:q a:r a:s a:t a2 !")
-		must(0, s.Trim(headsOf("a2"), keepAll))
+		s.trim(headsOf("a2"), keepAll)
 		before := must(os.ReadFile(s.spares[s.dir][0]))
 		p.send("a3 a:x a:y !")
 		p.Close()
@@ -179,7 +184,7 @@ func TestATornEndIsABeginningOfTheChanges(t *testing.T) {
 			t.Errorf("the replays give %v", seen)
 		}
 		synctest.Wait()
-		if must(0, s.Trim(headsOf("a4"), keepAll)); len(must(filepath.Glob(dir+"/*"))) > 0 || !s.Unused() {
+		if s.trim(headsOf("a4"), keepAll); len(must(filepath.Glob(dir+"/*"))) > 0 || !s.Unused() {
 			t.Error("files are left")
 		}
 	})
@@ -251,10 +256,10 @@ func TestAPoolReturnsWithItsJournal(t *testing.T) {
 		}
 
 		defer send(s, []string{"a"}, "a2 a:w !").Close() // in the other directory
-		if must(0, s.Trim(headsOf("a1 b1"), keepAll)); !s.Needs(pool, "a") {
+		if s.trim(headsOf("a1 b1"), keepAll); !s.Needs(pool, "a") {
 			t.Error("the pool is not needed before the next snapshot has arrived")
 		}
-		if must(0, s.Trim(headsOf("a2 b1"), keepAll)); s.Needs(pool, "a") || len(must(os.ReadDir(pool))) > 0 {
+		if s.trim(headsOf("a2 b1"), keepAll); s.Needs(pool, "a") || len(must(os.ReadDir(pool))) > 0 {
 			t.Error("the pool still has a journal")
 		}
 	})

@@ -149,6 +149,9 @@ func (m Memories) Synced(a Action, now time.Duration) {
 		if mem.Head == head.Snapshot {
 			ack.At = max(ack.At, mem.Checked)
 		}
+		if before := mem.Acks[a.Peer]; before.Head == head && before.Heard != 0 { // its journal may have more
+			ack.At = max(ack.At, before.At)
+		}
 		mem.Acks[a.Peer] = ack
 	}
 }

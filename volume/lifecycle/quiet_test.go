@@ -53,3 +53,16 @@ func TestAJournalDoesNotStandInForSnapshotsThatFail(t *testing.T) {
 		t.Errorf("%v still get the journal", followers)
 	}
 }
+
+// A mirror is asked for its heads again just when the next snapshot is being taken.
+func TestASlowSnapshotLeavesTheMirrorInSync(t *testing.T) {
+	v := journaled(Mirror{Following: true, Exact: true})
+	v.Now += quietEvery
+	v.Memory.Confirmed(v.Journals, v.Now)
+	v.Now += time.Second
+	asked := slices.IndexFunc(Plan(v), func(a Action) bool { return a.Kind == Sync })
+	v.Memory.Synced(Plan(v)[asked], v.Now)
+	if err := Leasable(v); err != nil || slices.Contains(kinds(Plan(v)), Write) {
+		t.Errorf("it does %v, and the lease has the error %v", kinds(Plan(v)), err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -29,6 +30,10 @@ func Serve(socket *os.File, dir string) error {
 		return fmt.Errorf("read the limit of open files: %w", err)
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
+	// Otherwise a thread that needs memory may evict a file of its own mount, and wait for its own reply.
+	if _, _, errno := syscall.AllThreadsSyscall6(unix.SYS_PRCTL, unix.PR_SET_IO_FLUSHER, 1, 0, 0, 0, 0); errno != 0 {
+		log.Info("the journal process is not marked as an I/O flusher, which needs CAP_SYS_RESOURCE", "err", errno)
+	}
 	idle := make(chan struct{})
 	g := gate.New(dir, mounter(descriptors, log), sync.OnceFunc(func() { close(idle) }))
 	go func() {

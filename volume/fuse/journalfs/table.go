@@ -153,12 +153,15 @@ func (t *table) clear() {
 	}
 }
 
-// locate returns a node with its path, or else with its pin, which is valid as long as a path is.
+// locate returns a node with its path, or else with its pin, which is valid as long as a path is. The node is nil if the kernel
+// has forgotten it: some kernels do that while they still write its mapped pages.
 func (t *table) locate(id uint64) (_ *node, at string, pin int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.byID[id]
-	if id == fuse.FUSE_ROOT_ID {
+	if n == nil {
+		return nil, "", journal.NoFile
+	} else if id == fuse.FUSE_ROOT_ID {
 		return n, ".", journal.NoFile
 	}
 	bases := make([]string, 0, 16) // on the stack
@@ -185,6 +188,8 @@ func (t *table) open(tree journal.Tree, id uint64, flags int) (int, error) {
 		n, at, pin := t.locate(id)
 		if at != "" {
 			return tree.Open(at, flags)
+		} else if n == nil {
+			return -1, unix.ESTALE
 		}
 		t.mu.Lock() // a lookup of another name would close the pin
 		if n.pin == pin {
@@ -200,6 +205,8 @@ func (t *table) path(tree journal.Tree, id uint64, fd int) (string, error) {
 	n, at, _ := t.locate(id)
 	if at != "" {
 		return at, nil
+	} else if n == nil {
+		return "", unix.ESTALE
 	}
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil || st.Nlink == 0 || st.Mode&unix.S_IFMT == unix.S_IFDIR {

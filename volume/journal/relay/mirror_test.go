@@ -122,7 +122,7 @@ func (s *site) snapshot(id string, failure error) {
 }
 
 func (s *site) arrive(id string) {
-	must(0, s.store.Trim(heads(id), func(string) bool { return false }))
+	s.store.Trim(heads(id), func(string) bool { return false })
 	synctest.Wait()
 }
 
