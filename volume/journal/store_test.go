@@ -139,7 +139,7 @@ func TestNothingIsConfirmedWithoutTheSnapshot(t *testing.T) {
 		p := send(s, []string{"a"}, "a2 a:x !")
 		defer p.Close()
 		for _, heads := range []Heads{{}, headsOf("a1"), {"a": {Epoch: 2, Snapshot: "3"}}, headsOf("a2")} {
-			must(0, s.Trim(heads, keepAll))
+			s.trim(heads, keepAll)
 			if synctest.Wait(); (p.confirmed == 2) != (heads["a"].Snapshot == "2") {
 				t.Errorf("with %v it has confirmed %d", heads, p.confirmed)
 			}
