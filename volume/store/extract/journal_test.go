@@ -37,6 +37,8 @@ func TestAReplicaComesBackWithItsJournal(t *testing.T) {
 			if tt.files {
 				sh(t, string(store), "mkdir pvc-2/files; printf 'in the files' >pvc-2/files/row")
 			}
+			must(t, os.WriteFile(p.dir+"/.rookery-pool", []byte(`{"name": "big", "id": "1"}`), 0o600))
+			must(t, os.WriteFile(p.dir+"/ledger.json", []byte("a user's own file"), 0o600))
 			data := p.dir
 			if !tt.inPool { // the default pool has the journal
 				data = filepath.Join(p.disk, "volumes")

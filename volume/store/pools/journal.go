@@ -3,6 +3,7 @@ package pools
 import (
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 
 	"github.com/rundigitalplatform/rookery/volume/journal"
@@ -60,7 +61,10 @@ func readMirror(dirs ...string) (mirror, error) {
 		return m, nil
 	}
 	for _, dir := range dirs {
-		book, err := ledger.Open(filepath.Join(dir, "ledger.json")) // other pools have none
+		if _, err := os.Lstat(filepath.Join(dir, markerFile)); err == nil {
+			continue // only the default pool has a ledger; in another pool, a file of that name is the user's
+		}
+		book, err := ledger.Open(filepath.Join(dir, "ledger.json"))
 		if err != nil {
 			return m, err
 		}
