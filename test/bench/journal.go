@@ -49,7 +49,7 @@ func journalJobs() []journalJob {
 	}
 }
 
-// measureJournal is the speed of a synchronous volume on three peers, as shares of a plain directory on the same disk.
+// measureJournal measures the speed of a synchronous volume on three peers, relative to a plain directory on the same disk.
 func measureJournal(ctx context.Context, b *bench) (all []figure, err error) {
 	out, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	if err != nil {

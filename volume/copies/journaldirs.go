@@ -16,8 +16,8 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/journal"
 )
 
-// journalDirs decide on which disk a mirror keeps a journal. That is the pool with the replicas of its group. It is the default
-// pool if they are in several pools, or while one of them moves. So a replica's changes are in its own pool or in the default one.
+// journalDirs chooses the directory for a group's journal on a mirror. The journal goes into the pool that holds the group's
+// replicas. It goes into the default pool if the replicas are in several pools, or while a replica moves between pools.
 type journalDirs struct {
 	cfg    *Config
 	moving sync.Map // the names of volumes that are about to change their pool
@@ -77,8 +77,8 @@ func (d *journalDirs) read(store *journal.Store, name string) bool {
 	return store.Attached(d.ofDefaultPool()) && store.Attached(d.ofPool(name))
 }
 
-// ReleaseJournal has the journal of a replica go to the default pool until done is called, so that the replica can move to
-// another pool. It returns when the replica's pool has none of its changes, which takes a snapshot from the primary.
+// ReleaseJournal redirects a replica's journal to the default pool until done is called, so that the replica can move to
+// another pool. It waits until a snapshot from the primary has made the journal files in the replica's pool obsolete.
 func (c *Copier) ReleaseJournal(ctx context.Context, name string) (done func(), err error) {
 	const patience = time.Minute
 	dirs, store := &c.mirrored.dirs, c.mirrored.store

@@ -68,7 +68,8 @@ func (m *mirrored) run(ctx context.Context) {
 	m.sessions.Wait()
 }
 
-// sweep deletes the files of old journals until ctx ends. No plan waits for that, since the disk of a pool may hang.
+// sweep deletes obsolete journal files after each trim, until ctx is done. It runs in its own goroutine so that a hung disk
+// cannot block the copier's main loop.
 func (m *mirrored) sweep(ctx context.Context) {
 	for {
 		select {

@@ -15,10 +15,10 @@ import (
 // publishes reports whether a change gives a file its first name, as linkat does after O_TMPFILE.
 func (c *Change) publishes() bool { return c.Op == Link && c.Other == "" }
 
-// Record calls add with the changes that replay a change which [Tree.Make] has just made. Usually that is the change itself.
+// Record passes to add the journal entries for c, which [Tree.Make] has just applied. Usually the only entry is c itself.
 //
-// The journal has nothing of a file without a name. When such a file gets a name, the replay writes it under a temporary name
-// and renames it. So a journal that ends in between leaves no incomplete file under the real name.
+// Writes to an unnamed file (O_TMPFILE) are not journaled. When c links such a file, Record emits entries that create it under
+// a temporary name and then rename it, so a truncated journal never leaves a partial file under the real name.
 func (t Tree) Record(c *Change, file int, add func(*Change)) error {
 	if !c.publishes() {
 		add(c)

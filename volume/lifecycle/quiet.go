@@ -19,8 +19,8 @@ func (p *planner) quiet(g group) bool {
 	})
 }
 
-// Confirmed notes up to which time the mirrors have the journals. That counts only for a mirror that has the head, and only while
-// snapshots are taken: nothing else ends a journal.
+// Confirmed advances [Ack.At] to the time up to which each mirror has confirmed the journal. It skips a mirror that lacks the
+// latest snapshot, and a volume whose snapshot is overdue, because only snapshots keep a journal from growing without bound.
 func (m Memories) Confirmed(journals map[string]Journal, now time.Duration) {
 	for name, journal := range journals {
 		mem := m.get(name)

@@ -5,18 +5,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
 // An ACL in an extended attribute is a version, and entries of a tag, permissions and an ID: see the kernel's
 // include/uapi/linux/posix_acl_xattr.h.
-const (
-	accessACL           = "system.posix_acl_access"
-	aclHeader, aclEntry = 4, 8
-)
+const aclHeader, aclEntry = 4, 8
 
 // addACLRecord adds the text of an attribute that is an ACL. `tar --acls` reads that, and clears the ACL without it.
 func addACLRecord(records map[string]string, attribute string, value []byte) error {
-	if attribute != accessACL && attribute != defaultACL {
+	if attribute != beneath.AccessACL && attribute != beneath.DefaultACL {
 		return nil
 	}
 	if len(value)%aclEntry != aclHeader {

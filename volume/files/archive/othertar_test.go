@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
 func TestNamesAreReadAsByTar(t *testing.T) {
@@ -64,7 +66,7 @@ func TestGNUTarReadsACLs(t *testing.T) {
 	if err := os.Mkdir(from+"/d", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, attribute := range []string{accessACL, defaultACL} {
+	for _, attribute := range []string{beneath.AccessACL, beneath.DefaultACL} {
 		if err := unix.Setxattr(from+"/d", attribute, []byte(acl), 0); errors.Is(err, unix.ENOTSUP) {
 			t.Skip("needs a file system with ACLs")
 		} else if err != nil {
@@ -80,7 +82,7 @@ func TestGNUTarReadsACLs(t *testing.T) {
 	if out, err := unpack.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	for _, attribute := range []string{accessACL, defaultACL} {
+	for _, attribute := range []string{beneath.AccessACL, beneath.DefaultACL} {
 		value := make([]byte, len(acl))
 		if _, err := unix.Getxattr(to+"/d", attribute, value); string(value) != acl {
 			t.Errorf("%s is %q, %v", attribute, value, err)

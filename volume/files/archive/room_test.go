@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -196,7 +197,7 @@ func TestAttributesAreThoseOfTheArchive(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	at := func(name string) string { return filepath.Join(from, name) }
 	sh(t, from, "mkdir -p shared/below; echo x >shared/private; echo x >top; mkfifo shared/pipe")
-	must(t, unix.Setxattr(at("shared"), defaultACL, acl(1234), 0), unix.Setxattr(to, defaultACL, acl(99), 0),
+	must(t, unix.Setxattr(at("shared"), beneath.DefaultACL, acl(1234), 0), unix.Setxattr(to, beneath.DefaultACL, acl(99), 0),
 		unix.Setxattr(at("shared/pipe"), "system.posix_acl_access", acl(7), 0))
 	for _, name := range []string{"user.a=b", "user.%3D", "user.%25=%", "user.%="} {
 		must(t, unix.Setxattr(at("top"), name, []byte(name), 0))

@@ -12,12 +12,8 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 )
 
-const (
-	// xattrRecord begins the name of an extended attribute, as other tar programs have it.
-	xattrRecord = "SCHILY.xattr."
-	// defaultACL is the attribute of a directory from which new files in it get their ACL.
-	defaultACL = "system.posix_acl_default"
-)
+// xattrRecord begins the name of an extended attribute, as other tar programs have it.
+const xattrRecord = "SCHILY.xattr."
 
 // recordOf is the key of an attribute's PAX record. A key cannot have "=", which is escaped as GNU tar does it.
 func recordOf(attribute string) string {
@@ -61,7 +57,7 @@ func setAttributes(root *os.Root, name string, all map[string]string) error {
 
 // removeDefaultACL keeps new files in a directory from inheriting one.
 func removeDefaultACL(dir *os.File) error {
-	err := unix.Fremovexattr(int(dir.Fd()), defaultACL)
+	err := unix.Fremovexattr(int(dir.Fd()), beneath.DefaultACL)
 	if err != nil && !errors.Is(err, unix.ENODATA) && !errors.Is(err, unix.ENOTSUP) {
 		return fmt.Errorf("remove the default ACL of %s: %w", dir.Name(), err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// A buffer holds the largest request, or the data of the largest reply.
+// A buffer is large enough for any request, or for the data of any reply.
 type buffer [MaxTransfer + 4096]byte
 
 // buffers are shared by all mounts.

@@ -11,7 +11,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/journal/gate"
 )
 
-// keepID is the user or group ID that chown leaves as it is.
+// keepID is (uid_t)-1, which tells chown not to change the owner or the group.
 const keepID = ^uint32(0)
 
 func (fs *fileSystem) getAttr(r *fusedev.Request) error {

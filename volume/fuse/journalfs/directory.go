@@ -23,7 +23,8 @@ func (fs *fileSystem) openDir(r *fusedev.Request) error {
 	return nil
 }
 
-// readDir answers with the directory's own offsets. The kernel sends one request at a time for a handle.
+// readDir answers READDIR and READDIRPLUS, passing on the offsets of the underlying directory. The listing needs no lock,
+// because the kernel sends one request at a time for each handle.
 func (fs *fileSystem) readDir(r *fusedev.Request) error {
 	in := r.In[fuse.ReadIn]()
 	l := fs.listings.get(in.Fh)
@@ -122,7 +123,7 @@ func (l *listing) seek(offset uint64, buffer []byte) error {
 	return l.fill(buffer)
 }
 
-// skipTo drops the entries before an offset, and reports whether it has found that offset.
+// skipTo discards the buffered entries before offset, and reports whether the listing is now at that offset.
 func (l *listing) skipTo(offset uint64) bool {
 	if last := slices.IndexFunc(l.entries, func(e fuse.DirEntry) bool { return e.Off == offset }); last >= 0 {
 		l.offset, l.entries = offset, l.entries[last+1:]

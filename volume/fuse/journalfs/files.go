@@ -35,8 +35,8 @@ func (fs *fileSystem) lseek(r *fusedev.Request) error {
 	})
 }
 
-// write gets the offset of an append from the kernel. The kernel also sends a sync after a write that asks for one, as
-// long as CAP_ASYNC_DIO is not accepted.
+// write answers WRITE. It can ignore O_APPEND and O_SYNC: the kernel computes the offset, and follows a synchronous write
+// with FSYNC. CAP_ASYNC_DIO must stay off, because the kernel would then omit that FSYNC for asynchronous direct writes.
 func (fs *fileSystem) write(r *fusedev.Request) error {
 	in := r.In[fuse.WriteIn]()
 	c := journal.Change{Op: journal.Write, Offset: int64(in.Offset), Data: r.Data[fuse.WriteIn]()}

@@ -100,11 +100,10 @@ func (fs *fileSystem) remove(r *fusedev.Request) error {
 }
 
 func (fs *fileSystem) rename(r *fusedev.Request) error {
-	toDir, flags := r.In[fuse.Rename1In]().Newdir, uint32(0)
-	from, to := r.Names[fuse.Rename1In]()
-	if r.Op() == fusedev.Rename2 {
-		flags = r.In[fuse.RenameIn]().Flags
-		from, to = r.Names[fuse.RenameIn]()
+	from, toDir, to, flags := renameOf(r)
+	var owner fuse.Owner // of a whiteout; the kernel sends a valid owner only with requests that create a file
+	if flags&unix.RENAME_WHITEOUT != 0 {
+		owner = r.Owner
 	}
 	return fs.changeNames(func(apply gate.Maker) error {
 		source, err := fs.pin(r.NodeId, from)
@@ -114,7 +113,8 @@ func (fs *fileSystem) rename(r *fusedev.Request) error {
 		target, err := fs.pin(toDir, to)
 		replaces := err == nil
 		if replaces || err == unix.ENOENT && target.path != "" {
-			err = applyRename(apply, r.Owner, journal.Change{Op: journal.Rename, Path: source.path, Other: target.path, Flags: flags})
+			c := journal.Change{Op: journal.Rename, Path: source.path, Other: target.path, Flags: flags}
+			err = withOwner(owner, func() error { return apply(&c, journal.NoFile) })
 		}
 		if err != nil || source.inode == target.inode { // two names of one file both stay
 			if fs.descriptors.close(source.fd); replaces {
@@ -136,12 +136,15 @@ func (fs *fileSystem) rename(r *fusedev.Request) error {
 	})
 }
 
-// applyRename gives a whiteout to the caller. The kernel sends a valid owner only with requests that create a file.
-func applyRename(apply gate.Maker, owner fuse.Owner, c journal.Change) error {
-	if c.Flags&unix.RENAME_WHITEOUT == 0 {
-		return apply(&c, journal.NoFile)
+// renameOf parses a RENAME or RENAME2 request.
+func renameOf(r *fusedev.Request) (from string, toDir uint64, to string, flags uint32) {
+	if r.Op() == fusedev.Rename {
+		from, to = r.Names[fuse.Rename1In]()
+		return from, r.In[fuse.Rename1In]().Newdir, to, 0
 	}
-	return withOwner(owner, func() error { return apply(&c, journal.NoFile) })
+	in := r.In[fuse.RenameIn]()
+	from, to = r.Names[fuse.RenameIn]()
+	return from, in.Newdir, to, in.Flags
 }
 
 func (fs *fileSystem) readlink(r *fusedev.Request) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/rundigitalplatform/rookery/internal/testing/privileged"
+	"github.com/rundigitalplatform/rookery/volume/files/beneath"
 	"github.com/rundigitalplatform/rookery/volume/mounts/mountwire"
 )
 
@@ -249,6 +250,6 @@ func TestACLs(t *testing.T) {
 	sh(t, dir, "umask 027; mkdir d; touch f; mkfifo p; test $(stat --printf %a d f p) = 750640640; chmod 755 d")
 	// user::rwx user:5:rwx group::--- mask::rwx other::---
 	acl, _ := hex.DecodeString("02000000" + "01000700ffffffff0200070005000000" + "04000000ffffffff10000700ffffffff20000000ffffffff")
-	must(t, syscall.Setxattr(dir+"/d", defaultACL, acl, 0))
+	must(t, syscall.Setxattr(dir+"/d", beneath.DefaultACL, acl, 0))
 	sh(t, dir+"/d", `umask 077; touch f; setpriv --reuid 5 sh -c 'echo 1 >f'; setpriv --reuid 6 cat f 2>&1 | grep denied`)
 }

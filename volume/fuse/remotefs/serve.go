@@ -233,7 +233,7 @@ func (s *server) stat(fd int) (fuse.Attr, error) {
 func (q *request) make(dir int, name string) error {
 	umask := q.New.Mode >> umaskShift
 	q.New.Mode &= 1<<umaskShift - 1
-	if size, _ := unix.Getxattr(beneath.Self(dir), defaultACL, nil); size <= 0 { // it fails if there is none
+	if size, _ := unix.Getxattr(beneath.Self(dir), beneath.DefaultACL, nil); size <= 0 { // it fails if there is none
 		q.New.Mode &^= umask
 	}
 	var above unix.Stat_t

@@ -18,8 +18,7 @@ import (
 
 const (
 	// fewXattrs is how many bytes of extended attributes travel with a file's other attributes.
-	fewXattrs  = 512
-	defaultACL = "system.posix_acl_default"
+	fewXattrs = 512
 	// Reading these is a request to the mount. They are not listed.
 	tenureXattr, syncfsXattr = "system.rookery.tenure", "system.rookery.syncfs"
 )

@@ -36,8 +36,8 @@ func (o Order) Frame() journal.Frame {
 }
 
 const (
-	// Changes that no sync waits for are sent after flushAfter, or when there are flushSize bytes of them. That is about
-	// the time that they spend on the wire, and lets a burst of small changes share one packet.
+	// Changes that no sync waits for are sent after flushAfter, or when there are flushSize bytes of them. The delay lets
+	// a burst of small changes share one packet, and is short enough that a crash loses little more than what is in flight.
 	flushAfter, flushSize = time.Millisecond, 128 << 10
 	// stuck is how long changes wait for a daemon that does not read. Its own wait for a mirror is shorter.
 	stuck = 10 * time.Second

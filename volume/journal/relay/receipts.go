@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// receipts track what a session's peer has yet to confirm. The session numbers the barriers that it sends, since it adds its own
-// to those of the gate.
+// receipts tracks the barriers that a session has sent and its mirror has not confirmed. A session sends the gate's barriers
+// and its own checkpoints, so it numbers them itself, and maps each confirmation back to a barrier of the gate.
 type receipts struct {
 	sent    uint64    // the number of the last barrier
 	pending []receipt // the unconfirmed barriers, up to that one
