@@ -157,9 +157,10 @@ func (r *relief) relapses(uid types.UID) bool {
 	return before
 }
 
-// await returns when what was stopped is gone, or after a while.
+// await returns when what was stopped is gone, or after [podCleanup]. It always pauses first, so that the next
+// observation of the machine is not one from the moment of the stop.
 func (r *relief) await(ctx context.Context, w *worker, gone func() bool) {
-	for deadline := time.Now().Add(podCleanup); !gone() && ctx.Err() == nil; backoff.Sleep(ctx, podCleanupPoll) {
+	for deadline := time.Now().Add(podCleanup); backoff.Sleep(ctx, podCleanupPoll) && !gone(); {
 		if time.Now().After(deadline) {
 			r.a.log.Warn("a pod takes long to stop", "pod", w.name)
 			return
