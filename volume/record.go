@@ -61,7 +61,7 @@ func RecordOf(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) lifecycl
 		}
 	}
 	readState(&r, Home(pv), notes)
-	r.Synchrony = synchronyOf(pv, own, r.Synchronous)
+	readSynchrony(&r, pv, own)
 	return r
 }
 

@@ -13,7 +13,7 @@ const (
 	// SynchronousAnnotation of a claim says whether its copy has a write before that is acknowledged: "true", "strict"
 	// or "false". It takes precedence over the parameter of its class.
 	SynchronousAnnotation = "rookery.io/synchronous"
-	// SynchronousClass is the StorageClass of replicated volumes that are synchronous.
+	// SynchronousClass is the StorageClass of replicated volumes that are synchronous even on a single peer.
 	SynchronousClass = "synchronous"
 
 	synchronousParameter = "synchronous"
@@ -30,24 +30,27 @@ func ParseSynchrony(text string) (lifecycle.Synchrony, error) {
 	return "", fmt.Errorf("write %s, %s or false", lifecycle.Synchronous, lifecycle.Strict)
 }
 
-// synchronyOf is what a claim or the class of its volume asks for. The volume keeps what it has while that is not known:
-// its claim is gone, or says something that is not understood.
-func synchronyOf(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim, has lifecycle.Synchrony) lifecycle.Synchrony {
+// readSynchrony sets what a claim or the class of its volume asks for. Without a setting, a volume that is to have a copy
+// is synchronous. A volume keeps what it has while its claim is gone, or says something that is not understood.
+func readSynchrony(r *lifecycle.Record, pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) {
 	if Kind(pv) != KindReplicated {
-		return ""
+		return
 	} else if claim == nil {
-		return has
+		r.Synchrony = r.Synchronous
+		return
 	}
 	text, given := claim.Annotations[SynchronousAnnotation]
 	if !given {
-		if text = attribute(pv, synchronousParameter); text == "" {
-			return ""
-		}
+		text = attribute(pv, synchronousParameter)
 	}
-	if asked, err := ParseSynchrony(text); err == nil {
-		return asked
+	switch asked, err := ParseSynchrony(text); {
+	case err == nil:
+		r.Synchrony = asked
+	case text != "" && r.Synchronous != "":
+		r.Synchrony = r.Synchronous
+	case r.Wanted > 0:
+		r.Synchrony, r.ByDefault = lifecycle.Synchronous, true
 	}
-	return has
 }
 
 // storedState is a [StateAnnotation]. The copies of a synchronous volume that are in sync are stored under their own key.

@@ -30,19 +30,21 @@ import (
 
 func volumesSynchronousCommand() *cobra.Command {
 	var timeout time.Duration
+	var group bool
 	modes := map[string]lifecycle.Synchrony{"on": lifecycle.Synchronous, "strict": lifecycle.Strict, "off": ""}
 	c := &cobra.Command{Use: "synchronous [NAMESPACE/]CLAIM [on|strict|off]", Args: cobra.RangeArgs(1, 2),
-		Short: "Have a volume lose no synced write in a failover, or show whether it does",
-		Long: `The copy of a synchronous volume has each write before fsync returns. If the copy's
-peer fails, "on" goes on without it after a few seconds, and "strict" waits until a
-copy is in sync again. It holds for all volumes that are used together.
+		Short: "Show or change whether a volume's failover keeps every synced write",
+		Long: `The copy of a synchronous volume has each write before fsync returns. That is the
+default. If the copy's peer fails, "on" goes on without it after a few seconds, and
+"strict" waits until a copy is in sync again. With "off", a failover loses the last
+writes. Among volumes that are used together, the strictest mode holds for all.
 
-Turning it on restarts the containers that have these volumes. The command waits until
-the change is in force and a copy is in sync. From "strict" to "on" it waits for no
-copy. Without a mode it shows the state.
+Turning it on restarts the containers that use these volumes without a journal. The
+command waits until the change is in force and a copy is in sync. From "strict" to
+"on" it waits for no copy. Without a mode it shows the state.
 ` + claimNames,
 		Example: `  rookery volumes synchronous shop/data on
-  rookery volumes synchronous ./data off
+  rookery volumes synchronous ./data off --group
   rookery volumes synchronous data -n shop`}
 	c.ValidArgsFunction = func(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if len(args) == 1 {
@@ -55,7 +57,10 @@ copy. Without a mode it shows the state.
 		if len(args) == 2 && !known {
 			return fmt.Errorf("%q is not a mode: write on, strict or off", args[1])
 		}
-		s := synchronySwitch{out: c.OutOrStdout(), status: askStatus}
+		if group && len(args) == 1 {
+			return errors.New("--group needs a mode: write on, strict or off")
+		}
+		s := synchronySwitch{out: c.OutOrStdout(), status: askStatus, group: group}
 		s.list = func(ctx context.Context, namespace string) (all []inventory.Volume, err error) {
 			err = callPeer(ctx, http.MethodGet, inNamespace(namespace, "volumes"), nil, &all)
 			return all, err
@@ -75,6 +80,7 @@ copy. Without a mode it shows the state.
 		return err
 	}
 	claimNamespaceFlag(c)
+	c.Flags().BoolVar(&group, "group", false, "also change the volumes that are used together with it")
 	c.Flags().Var(cli.DurationOrZero(&timeout, 5*time.Minute), "timeout", "how long to wait; the change goes on after that (0: no limit)")
 	return c
 }
@@ -85,6 +91,7 @@ type synchronySwitch struct {
 	list             func(ctx context.Context, namespace string) ([]inventory.Volume, error)
 	status           func(context.Context) (adminapi.Status, error)
 	namespace, claim string
+	group            bool // the other claims of its group are changed too
 	out              io.Writer
 }
 
@@ -117,8 +124,14 @@ func (s synchronySwitch) set(ctx context.Context, v inventory.Volume, wanted lif
 		return v, fmt.Errorf("%s has no peer for a copy, and strict acknowledges no write without one: add a peer, or write on",
 			v.Shown())
 	}
-	if err := s.annotate(ctx, wanted); err != nil {
-		return v, err
+	claims := []string{s.namespace + "/" + s.claim}
+	if s.group {
+		claims = append(claims, v.Group...)
+	}
+	for _, claim := range claims {
+		if err := s.annotate(ctx, claim, wanted); err != nil {
+			return v, err
+		}
 	}
 	if wanted != "" && v.Synchronous == "" {
 		fmt.Fprintf(s.out, "The containers that have %s, or a volume that is used with it, are restarted.\n", v.Shown())
@@ -132,7 +145,10 @@ func (s synchronySwitch) set(ctx context.Context, v inventory.Volume, wanted lif
 	for said := map[string]bool{}; ; {
 		now, err := s.find(ctx) // a peer may be restarting
 		if err == nil {
-			if v = now; awaitedSynchrony(v, wanted) == "" || relaxes && v.Synchronous == string(wanted) {
+			if v = now; s.group {
+				v.SynchronousWith = "" // that claim has been changed too, and the peer has yet to read it
+			}
+			if awaitedSynchrony(v, wanted) == "" || relaxes && v.Synchronous == string(wanted) {
 				return v, nil
 			}
 		}
@@ -157,16 +173,18 @@ func (s synchronySwitch) sayFolders(ctx context.Context, peer string, said map[s
 	}
 }
 
-// annotate writes "false" for off, since the claim's class may be synchronous.
-func (s synchronySwitch) annotate(ctx context.Context, wanted lifecycle.Synchrony) error {
-	claims, value := s.api.CoreV1().PersistentVolumeClaims(s.namespace), cmp.Or(string(wanted), "false")
-	before, err := claims.Get(ctx, s.claim, metav1.GetOptions{})
+// annotate sets the annotation of a claim, which is given as NAMESPACE/NAME.
+func (s synchronySwitch) annotate(ctx context.Context, claim string, wanted lifecycle.Synchrony) error {
+	namespace, name, _ := strings.Cut(claim, "/")
+	claims, value := s.api.CoreV1().PersistentVolumeClaims(namespace), cmp.Or(string(wanted), "false")
+	before, err := claims.Get(ctx, name, metav1.GetOptions{})
 	if err != nil || before.Annotations[volume.SynchronousAnnotation] == value {
 		return err
 	}
 	patch := fmt.Appendf(nil, `{"metadata": {"annotations": {%q: %q}}}`, volume.SynchronousAnnotation, value)
-	if _, err = claims.Patch(ctx, s.claim, types.MergePatchType, patch, metav1.PatchOptions{}); err == nil && declaresSynchrony(before) {
-		fmt.Fprintln(s.out, "Its Compose file or manifest says otherwise. Change that too, or it is set back when that is applied.")
+	if _, err = claims.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{}); err == nil && declaresSynchrony(before) {
+		fmt.Fprintf(s.out, "The Compose file or manifest of %s says otherwise. Change that too, or it is set back when that is applied.\n",
+			alias.Called(before))
 	}
 	return err
 }
@@ -185,6 +203,8 @@ func awaitedSynchrony(v inventory.Volume, wanted lifecycle.Synchrony) string {
 	switch {
 	case v.Synchronous != string(wanted) && !overruled:
 		return "is still " + synchronyName(v)
+	case wanted == "" && v.Direct != nil && !overruled:
+		return "would still wait for its peer"
 	case wanted != "" && len(v.Copies) > 0 && len(mirrorsOf(v)) == 0:
 		return "is " + synchronyName(v) + ", but no copy is in sync yet"
 	}
@@ -212,11 +232,16 @@ func mirrorsOf(v inventory.Volume) (peers []string) {
 }
 
 func describeSynchrony(v inventory.Volume) string {
+	if v.Direct != nil {
+		return v.Shown() + " " + v.Direct.What + ". What to do: " + v.Direct.Do + "."
+	}
 	text := v.Shown() + " is " + synchronyName(v)
-	if v.SynchronousWith != "" {
-		text += ", as " + printable.Line(v.SynchronousWith) + " asks, with which it is used"
+	if v.SynchronousWith != "" && v.Synchronous != "" {
+		text += ", as " + printable.Line(v.SynchronousWith) + " is, with which it is used (--group changes them all)"
 	}
 	switch mirrors := mirrorsOf(v); {
+	case v.Synchronous == "" && len(v.Copies) == 0:
+		return v.Shown() + " has no copy on another peer, and its files are used directly."
 	case v.Synchronous == "":
 		return text + ": a failover loses the writes since its last copy."
 	case len(mirrors) > 0:

@@ -32,7 +32,9 @@ func volumeThatIs(words string) inventory.Volume {
 		case "local":
 			v.Kind = word
 		case "grouped":
-			v.SynchronousWith = "shop/log"
+			v.SynchronousWith, v.Group = "shop/log", []string{"shop/log"}
+		case "direct":
+			v.Direct = &inventory.Obstacle{What: "would wait", Do: "restart it"}
 		case "stuck":
 			v.Uncopyable = &inventory.Obstacle{What: "is too large"}
 		}
@@ -46,18 +48,21 @@ func TestSwitchSynchrony(t *testing.T) {
 		states           string // of the volume, one after the other
 		annotation, says string
 	}{
-		"on":               {"true", "copy, copy, true copy, true mirror", "true", "are restarted.\nshop/data is synchronous: a failover to h2 loses nothing"},
-		"a folder is open": {"true", "copy, held, held, held, true mirror", "true", "restarted.\n! vim has it\n  \nshop/data is synchronous"},
-		"on, alone":        {"true", ", true", "true", "no copy is in sync: only h1 has its latest writes"},
-		"strict":           {"strict", "true mirror, true mirror, strict mirror", "strict", "is strictly synchronous: a failover"},
-		"relaxed":          {"true", "strict copy, strict copy, true copy stuck", "true", "is synchronous, but no copy is in sync: only h1"},
-		"strict, alone":    {"strict", "", "", "has no peer for a copy"},
-		"off":              {"", "true mirror, true mirror, copy", "false", "is asynchronous"},
-		"off, in vain":     {"", "true mirror grouped", "false", "is synchronous, as shop/log asks"},
-		"a strict group":   {"true", "strict mirror grouped", "true", "is strictly synchronous, as shop/log asks"},
-		"not in force":     {"true", "copy", "true", "is still asynchronous. The request stands"},
-		"no copy":          {"true", "copy, true copy stuck, true mirror", "true", "no copy is in sync yet. The request stands"},
-		"local":            {"true", "local", "", "claim shop/data is not replicated"},
+		"on":                {"true", "copy, copy, true copy, true mirror", "true", "are restarted.\nshop/data is synchronous: a failover to h2 loses nothing"},
+		"a folder is open":  {"true", "copy, held, held, held, true mirror", "true", "restarted.\n! vim has it\n  \nshop/data is synchronous"},
+		"on, alone":         {"true", ", true", "true", "no copy is in sync: only h1 has its latest writes"},
+		"strict":            {"strict", "true mirror, true mirror, strict mirror", "strict", "is strictly synchronous: a failover"},
+		"relaxed":           {"true", "strict copy, strict copy, true copy stuck", "true", "is synchronous, but no copy is in sync: only h1"},
+		"strict, alone":     {"strict", "", "", "has no peer for a copy"},
+		"off":               {"", "true mirror, true mirror, copy", "false", "is asynchronous"},
+		"off, in vain":      {"", "true mirror grouped", "false", "is synchronous, as shop/log is"},
+		"off for all":       {"", "true mirror grouped, true mirror grouped, copy", "false", "is asynchronous"},
+		"off, while in use": {"", "copy direct, copy direct, copy", "false", "is asynchronous"},
+		"in vain, in use":   {"", "copy direct grouped", "false", "shop/data would wait. What to do: restart it."},
+		"a strict group":    {"true", "strict mirror grouped", "true", "is strictly synchronous, as shop/log is"},
+		"not in force":      {"true", "copy", "true", "is still asynchronous. The request stands"},
+		"no copy":           {"true", "copy, true copy stuck, true mirror", "true", "no copy is in sync yet. The request stands"},
+		"local":             {"true", "local", "", "claim shop/data is not replicated"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -65,7 +70,9 @@ func TestSwitchSynchrony(t *testing.T) {
 				claim.Namespace, claim.Name, claim.Spec.VolumeName = "shop", "data", "pv"
 				var out strings.Builder
 				states := strings.Split(c.states, ",")
-				s := synchronySwitch{api: fake.NewSimpleClientset(claim), namespace: "shop", claim: "data", out: &out}
+				log := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "log"}}
+				s := synchronySwitch{api: fake.NewSimpleClientset(claim, log), namespace: "shop", claim: "data", out: &out}
+				s.group = name == "off for all"
 				s.list = func(context.Context, string) ([]inventory.Volume, error) {
 					defer func() { states = states[min(1, len(states)-1):] }()
 					return []inventory.Volume{volumeThatIs(states[0])}, nil
@@ -82,6 +89,10 @@ func TestSwitchSynchrony(t *testing.T) {
 				said := fmt.Sprint(err)
 				if err == nil {
 					said = out.String() + describeSynchrony(v)
+				}
+				log, _ = s.api.CoreV1().PersistentVolumeClaims("shop").Get(t.Context(), "log", metav1.GetOptions{})
+				if _, changed := log.Annotations[volume.SynchronousAnnotation]; changed != s.group {
+					t.Errorf("the other claim has the annotations %v", log.Annotations)
 				}
 				claim, _ = s.api.CoreV1().PersistentVolumeClaims("shop").Get(t.Context(), "data", metav1.GetOptions{})
 				if has := claim.Annotations[volume.SynchronousAnnotation]; has != c.annotation || !strings.Contains(said, c.says) {

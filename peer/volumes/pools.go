@@ -192,7 +192,7 @@ func (p *pooling) evacuate(ctx context.Context, pv *v1.PersistentVolume) (err er
 	if self := p.v.cfg.Self; r.Primary() == self && r.Promote == "" && p.v.cfg.Peers()[self].Awaited > 0 {
 		return nil // after an outage of the site, the disk may only be late
 	}
-	leaves := r.Primary() != p.v.cfg.Self || r.Promote != "" || !r.Wait && !r.Pinned && len(r.InSync) > 0
+	leaves := r.Primary() != p.v.cfg.Self || r.Promote != "" || r.FailsOver()
 	pods, _ := p.users(r.Claim)
 	for _, pod := range pods {
 		if pod.DeletionTimestamp == nil && (leaves || pod.Status.Phase == v1.PodRunning && metav1.GetControllerOf(pod) != nil) {

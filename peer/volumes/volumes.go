@@ -22,12 +22,15 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
+	"k8s.io/kubernetes/pkg/util/kernel"
+	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/admin/adminapi"
 	"github.com/rundigitalplatform/rookery/admin/backup/restic"
@@ -228,7 +231,7 @@ func (v *Volumes) newCopier(kept snapshots.Interface) *copies.Copier {
 		Pools: v.pools, Bound: func() []string { return v.Binder.Volumes() },
 		Vacate: func(claims []string) string { return v.Binder.Vacate(claims) },
 		Users:  v.claimUsers, Unleased: v.cfg.Unleased, Peers: v.cfg.Peers, Do: v.send, Limit: v.cfg.CopyLimit,
-		Exposed: func() []string { return v.Binder.Exposed() }, Gate: v.cfg.Gate, PathsChanged: v.cfg.PathsChanged,
+		Exposed: func() (all, occupied []string) { return v.Binder.Exposed() }, Gate: v.cfg.Gate, PathsChanged: v.cfg.PathsChanged,
 
 		Store:     func() (volume.Snapshotter, error) { return v.pools.Replicated() },
 		Used:      v.pools.Used,
@@ -242,10 +245,17 @@ func (v *Volumes) recorder() record.EventRecorder {
 	return v.events.NewRecorder(scheme.Scheme, v1.EventSource{Component: volume.Driver, Host: v.cfg.Self})
 }
 
+// mapsFUSE reports whether the kernel has idmapped mounts of FUSE file systems.
+var mapsFUSE = sync.OnceValue(func() bool {
+	running, err := kernel.GetVersion()
+	return err == nil && running.AtLeast(version.MajorMinor(6, 12))
+})
+
 // claimUsers implements copies.Config. An archive that is unpacked is a user, too.
 func (v *Volumes) claimUsers() (all []copies.User, known bool) {
 	known = v.cfg.Agent.ClaimUsers(func(pod *v1.Pod, claims []string, running bool) {
-		all = append(all, copies.User{Namespace: pod.Namespace, Name: pod.Name, Claims: claims, Running: running})
+		direct := !ptr.Deref(pod.Spec.HostUsers, true) && !mapsFUSE()
+		all = append(all, copies.User{Namespace: pod.Namespace, Name: pod.Name, Claims: claims, Running: running, Direct: direct})
 	})
 	for _, claim := range v.Files.Filling() {
 		namespace, name, _ := strings.Cut(claim, "/")

@@ -79,6 +79,20 @@ func (a *account) copied(t *testing.T) (primary string) {
 	return primary
 }
 
+// becomesSynchronous restarts the pod, after which both volumes have to be synchronous.
+func (a *account) becomesSynchronous(t *testing.T) {
+	t.Helper()
+	a.c.Sh(t, "h1", "rookery -n "+a.Namespace+" delete pod ledger-0")
+	a.whole(t, "a restart of its pod")
+	labtest.Eventually(t, patience, func() error {
+		all, err := a.c.Volumes(t.Context(), "h1", a.Namespace)
+		if slices.ContainsFunc(all, func(v labtest.Volume) bool { return v.Synchronous == "" }) {
+			return fmt.Errorf("not all volumes are synchronous: %+v", all)
+		}
+		return err
+	})
+}
+
 // audit returns the losses and the faults that are new.
 func (a *account) audit(t *testing.T) (losses []ledger.Loss, faults []string) {
 	t.Helper()

@@ -62,6 +62,7 @@ func TestUpdateFromLastRelease(t *testing.T) {
 	if apps != nil {
 		apps.restore(t)
 	}
+	busy.becomesSynchronous(t)
 	busy.copied(t)
 	busy.stop(t)
 	c.Agree(t)

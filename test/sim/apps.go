@@ -138,8 +138,18 @@ spec:
 }
 
 // OfSynchronousClass gives the claims of such a manifest that StorageClass.
-func OfSynchronousClass(manifest string) string {
-	return strings.ReplaceAll(manifest, "{accessModes:", "{storageClassName: "+volume.SynchronousClass+", accessModes:")
+func OfSynchronousClass(manifest string) string { return ofClass(volume.SynchronousClass, manifest) }
+
+// Asynchronous gives the claims of such a manifest a class with `synchronous: false`. See also [Site.Expect].
+func Asynchronous(manifest string) string {
+	return fmt.Sprintf(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: asynchronous}, provisioner: %s,
+  volumeBindingMode: WaitForFirstConsumer, parameters: {synchronous: "false"}}
+---
+`, volume.Driver) + ofClass("asynchronous", manifest)
+}
+
+func ofClass(class, manifest string) string {
+	return strings.ReplaceAll(manifest, "{accessModes:", "{storageClassName: "+class+", accessModes:")
 }
 
 // AddFolder makes a claim a live folder of the machine, and starts a program there that writes to it once a second.

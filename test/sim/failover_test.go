@@ -12,8 +12,16 @@ import (
 )
 
 // withNotes starts a service with a volume on a peer, and returns when it has a copy and has written for a while.
-func withNotes(s *Site, on *Peer) {
-	s.Must(on.Apply(notes, Service(notes, 1)))
+func withNotes(s *Site, on *Peer) { withService(s, on, Service(notes, 1)) }
+
+// withAsynchronousNotes is [withNotes] for a user who has accepted the loss of the last writes.
+func withAsynchronousNotes(s *Site, on *Peer) {
+	s.Expect(notes, "")
+	withService(s, on, Asynchronous(Service(notes, 1)))
+}
+
+func withService(s *Site, on *Peer, manifest string) {
+	s.Must(on.Apply(notes, manifest))
 	if s.AwaitWrite(notes, time.Minute) != on {
 		s.AwaitProtected()
 		s.Must(on.Move(notes, on.Name))
@@ -108,7 +116,7 @@ func TestWaysOfGoing(t *testing.T) {
 func TestACutOffFolderTakesNoWrites(t *testing.T) {
 	Run(t, 3, func(s *Site) {
 		home := s.Peers[1]
-		withNotes(s, home)
+		withAsynchronousNotes(s, home)
 		home.AddFolder(notes)
 		time.Sleep(30 * time.Second)
 		home.Unplug()
@@ -128,7 +136,7 @@ func TestACutOffFolderTakesNoWrites(t *testing.T) {
 func TestAnOutdatedCopyWaitsForAWord(t *testing.T) {
 	Run(t, 3, func(s *Site) {
 		primary, user := s.Peers[0], s.Peers[1]
-		withNotes(s, primary)
+		withAsynchronousNotes(s, primary)
 		for _, p := range s.Others(primary) {
 			p.BreakPool()
 		}

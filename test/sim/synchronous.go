@@ -17,18 +17,23 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
-// promise is since when the user may count on the claims of a pod to be synchronous, and strict; zero: they may not.
-type promise struct{ since, strict time.Time }
+// promise is what the user may count on for the claims of a pod. The zero value is the default: no synced write is lost.
+type promise struct {
+	waived bool      // the claims are asynchronous
+	since  time.Time // when they stopped being so
+	strict time.Time // when they became strict; zero: they are not
+}
 
-func (p promise) covers(w write) bool { return !p.since.IsZero() && w.at.After(p.since) }
+func (p promise) covers(w write) bool { return !p.waived && w.at.After(p.since) }
 
 // Expect has the records hold a pod's claims to a synchrony from now on. claim is its first one.
 func (s *Site) Expect(claim string, synchrony lifecycle.Synchrony) {
 	s.records.mu.Lock()
 	defer s.records.mu.Unlock()
-	was, next := s.records.promises[claim], promise{}
-	if synchrony != "" {
-		next.since = cmp.Or(was.since, time.Now())
+	was := s.records.promises[claim]
+	next := promise{waived: synchrony == "", since: was.since}
+	if was.waived {
+		next.since = time.Now()
 	}
 	if synchrony == lifecycle.Strict {
 		next.strict = cmp.Or(was.strict, time.Now())
@@ -57,7 +62,7 @@ func (r *records) lossless() bool {
 // Synchronize is `volumes synchronous` for some claims of one pod, beginning with its first. "" is off.
 func (p *Peer) Synchronize(to lifecycle.Synchrony, claims ...string) error {
 	s, text := p.site, cmp.Or(string(to), "false")
-	if to == "" || to == lifecycle.Synchronous && !s.records.promised(claims[0]).since.IsZero() {
+	if to == "" || to == lifecycle.Synchronous && !s.records.promised(claims[0]).waived {
 		s.Expect(claims[0], to) // a command that fails may still take effect
 	}
 	return p.verb(fmt.Sprintf("volumes synchronous %s %s", claims, text), func(ctx context.Context, c *Client) error {

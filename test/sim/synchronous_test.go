@@ -227,7 +227,7 @@ func TestSynchronyIsSwitchedUnderARunningPod(t *testing.T) {
 		before := primary.Containers(db)
 		s.LongestWait(dbClaim)
 		for _, to := range []lifecycle.Synchrony{lifecycle.Strict, "", lifecycle.Strict, lifecycle.Synchronous} {
-			s.Must(user.Synchronize(to, dbClaim))
+			s.Must(user.Synchronize(to, dbClaim, "wal-db-0"))
 			time.Sleep(15 * time.Second)
 			s.AwaitProtected()
 			user.CheckMirrors()

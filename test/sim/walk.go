@@ -13,9 +13,10 @@ type Walk struct {
 	rand *rand.Rand
 	site *Site
 
-	replicas, version int              // of the last manifests
-	settings          []string         // the ConfigMaps whose creation was acknowledged
-	synchronous       *synchronousWalk // nil: no claim ever is
+	replicas, version int                          // of the last manifests
+	settings          []string                     // the ConfigMaps whose creation was acknowledged
+	synchronous       *synchronousWalk             // nil: the walk has none of its steps
+	classed           func(manifest string) string // gives its claims the walk's class
 }
 
 // The applications of a walk, and their claims.
@@ -37,6 +38,7 @@ func (w *Walk) between(least, most time.Duration) time.Duration {
 // Run takes so many steps, ends all faults, and has the site recover.
 func (w *Walk) Run(s *Site, steps int) {
 	w.site = s
+	w.chooseClass()
 	s.Must(s.Peers[0].Apply("web, notes and db", Web(web, w.replicas, 0)+"\n---\n"+w.classed(Service(notes, 0)+"\n---\n"+Database(db, 0))))
 	s.AwaitWrite(notes, time.Minute).AddFolder(notes)
 	if len(s.Peers) > 1 {

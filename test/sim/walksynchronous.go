@@ -9,30 +9,30 @@ import (
 // synchronousWalk adds the steps that concern synchronous volumes to a walk.
 type synchronousWalk struct {
 	*Walk
-	ofClass bool // the claims are synchronous from the start
 	choices []lifecycle.Synchrony
 }
 
-// RunSynchronous is [Walk.Run] with synchronous claims. In most walks they always are, and in the others the user turns
-// that on and off.
+// RunSynchronous is [Walk.Run] with faults of journals and mirrors, and with a user who changes the claims' synchrony.
 func (w *Walk) RunSynchronous(s *Site, steps int) {
-	more := &synchronousWalk{Walk: w, ofClass: w.rand.IntN(4) > 0, choices: []lifecycle.Synchrony{lifecycle.Synchronous, lifecycle.Strict}}
-	if w.synchronous = more; !more.ofClass || w.rand.IntN(4) == 0 {
-		more.choices = append(more.choices, lifecycle.Synchronous, "")
-	}
-	if more.ofClass {
-		s.Expect(notes, lifecycle.Synchronous)
-		s.Expect(dbClaim, lifecycle.Synchronous)
+	w.synchronous = &synchronousWalk{Walk: w, choices: []lifecycle.Synchrony{lifecycle.Synchronous, lifecycle.Strict}}
+	if w.rand.IntN(2) == 0 {
+		w.synchronous.choices = append(w.synchronous.choices, lifecycle.Synchronous, "")
 	}
 	w.Run(s, steps)
 }
 
-// classed gives the claims of a manifest the walk's class.
-func (w *Walk) classed(manifest string) string {
-	if w.synchronous != nil && w.synchronous.ofClass {
-		return OfSynchronousClass(manifest)
+// chooseClass leaves the claims of most walks with the default.
+func (w *Walk) chooseClass() {
+	switch w.rand.IntN(8) {
+	case 0, 1:
+		w.classed = Asynchronous
+		w.site.Expect(notes, "")
+		w.site.Expect(dbClaim, "")
+	case 2:
+		w.classed = OfSynchronousClass
+	default:
+		w.classed = func(manifest string) string { return manifest }
 	}
-	return manifest
 }
 
 // sleep checks the mirrors meanwhile, often at first.

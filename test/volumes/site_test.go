@@ -39,13 +39,22 @@ func except(some ...string) []string {
 	return slices.DeleteFunc(peers(), func(p string) bool { return slices.Contains(some, p) })
 }
 
-// class is copied every 10 s without btrfs, too.
+// class has the classes of the ledgers. They are asynchronous, because these tests measure what snapshots lose and keep.
+// Package halfdead tests the default. The class "often" is copied every 10 s without btrfs, too.
 const class = `
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: often}
 provisioner: volumes.rookery.io
-parameters: {kind: replicated, every: 10s}
+parameters: {kind: replicated, every: 10s, synchronous: "false"}
+volumeBindingMode: WaitForFirstConsumer
+allowVolumeExpansion: true
+---
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata: {name: asynchronous}
+provisioner: volumes.rookery.io
+parameters: {synchronous: "false"}
 volumeBindingMode: WaitForFirstConsumer
 allowVolumeExpansion: true
 `
@@ -98,7 +107,7 @@ func (s *site) form(ctx context.Context) error {
 
 func (s *site) class() string {
 	if s.layout == btrfs {
-		return "replicated"
+		return "asynchronous"
 	}
 	return "often"
 }

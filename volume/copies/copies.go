@@ -80,8 +80,8 @@ type Config struct {
 	// Bound are the volumes that are bind-mounted on this machine, also by an earlier process. They stay here as for a
 	// [Copier.Mount], and one may be added only during that. It must not block. nil: there are none.
 	Bound func() []string
-	// Exposed is [lifecycle.View.Exposed], and must not block either. nil: none is.
-	Exposed func() []string
+	// Exposed returns [lifecycle.View.Exposed] and [lifecycle.View.Occupied]. It must not block, and may be nil.
+	Exposed func() (all, occupied []string)
 	// Vacate is this peer's answer to [Copier.Vacate]; nil: it waits for nothing.
 	Vacate func(claims []string) (waits string)
 	// Gate serves synchronous volumes; nil: they cannot be opened.
@@ -95,6 +95,7 @@ type User struct {
 	Namespace, Name string
 	Claims          []string // NAMESPACE/NAME for a borrowed one
 	Running         bool     // it has been given their files; else it waits for them
+	Direct          bool     // see [lifecycle.Pod]
 }
 
 // Copier looks after the volumes of this peer. Its methods may be called concurrently.

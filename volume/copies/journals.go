@@ -41,6 +41,8 @@ func newJournals(j job) *journals {
 
 type noGate struct{}
 
+func (noGate) Available() bool { return false }
+
 func (noGate) Dial(start bool) (net.Conn, error) {
 	if start {
 		return nil, errors.New("this peer has no journal process")
@@ -80,13 +82,11 @@ func (c *Copier) Outdated(name, path string) bool {
 	return gate.IsMount(path) || slices.Contains(*c.journals.journaled.Load(), name)
 }
 
-// Synchronous tells whether a volume or another of its recorded group asks to be synchronous.
-func (c *Copier) Synchronous(name string) bool {
+// WantsJournal is [lifecycle.WantsJournal] now.
+func (c *Copier) WantsJournal(name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	asks := func(name string) bool { s := c.state.records.byName[name]; return s != nil && s.Synchrony != "" }
-	s := c.state.records.byName[name]
-	return s != nil && (asks(name) || slices.ContainsFunc(s.Group, asks))
+	return lifecycle.WantsJournal(c.view(), name)
 }
 
 // execute carries out a [lifecycle.Serve] or a [lifecycle.Unserve].
@@ -100,7 +100,7 @@ func (j *journals) execute(ctx context.Context, a lifecycle.Action) error {
 			err = j.Serve(ctx, name, dir)
 		}
 		if err != nil {
-			return fmt.Errorf("a synchronous volume needs FUSE: %w", err)
+			return fmt.Errorf("a synchronous volume needs FUSE (`synchronous: false` does not): %w", err)
 		}
 	}
 	return nil

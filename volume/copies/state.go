@@ -231,6 +231,7 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 // health is that of a volume whose primary this is. Called with mu.
 func (c *Copier) health(v *lifecycle.View, name string) lifecycle.Health {
 	h := lifecycle.Health{Lost: lifecycle.Lost(v, name), Newer: lifecycle.Newer(v, name), Copies: map[string]string{}}
+	h.Direct = lifecycle.WhyDirect(v, name)
 	if err := cmp.Or(c.state.broken, c.shelf.away(name)); err != nil {
 		h.Broken = err.Error()
 	}

@@ -57,12 +57,13 @@ type surroundings struct {
 	peers   map[string]lifecycle.Peer
 	short   lifecycle.Shortage
 	crowded bool
+	noFUSE  bool
 }
 
 func (c *Copier) surroundings(all records) surroundings {
 	s := surroundings{short: c.shortage()}
 	if len(all.sorted) > 0 {
-		s.peers, s.crowded = c.peers(all), c.crowded(all)
+		s.peers, s.crowded, s.noFUSE = c.peers(all), c.crowded(all), !c.journals.Available()
 	}
 	return s
 }
@@ -101,7 +102,7 @@ func (c *Copier) view() *lifecycle.View {
 	v := &lifecycle.View{
 		Self: c.cfg.Peer, Now: c.now(), Records: s.records.sorted, Synced: s.records.synced, Peers: s.peers, Stopping: s.stopping,
 		Local: s.local, Broken: s.broken != nil, Every: s.every, Short: s.short, Memory: s.memory, Reports: map[string]lifecycle.Report{},
-		Crowded: s.crowded, Squeezed: s.squeeze.bases, Unplugged: s.unplugged, GivenUp: s.givenUp,
+		Crowded: s.crowded, Squeezed: s.squeeze.bases, Unplugged: s.unplugged, GivenUp: s.givenUp, NoFUSE: s.noFUSE,
 	}
 	for peer, r := range s.reports {
 		if v.Now-r.at < reportTime {
@@ -123,13 +124,13 @@ func (c *Copier) view() *lifecycle.View {
 		mounted = append(mounted, c.cfg.Bound()...)
 	}
 	if c.cfg.Exposed != nil {
-		v.Exposed = c.cfg.Exposed()
+		v.Exposed, v.Occupied = c.cfg.Exposed()
 	}
 	for _, name := range mounted {
 		v.Pods = append(v.Pods, lifecycle.Pod{Name: lifecycle.Mount, Peer: c.cfg.Peer, Volumes: []string{name}, Running: true})
 	}
 	for _, u := range users {
-		pod := lifecycle.Pod{Name: u.Name, Peer: c.cfg.Peer, Running: u.Running}
+		pod := lifecycle.Pod{Name: u.Name, Peer: c.cfg.Peer, Running: u.Running, Direct: u.Direct}
 		for _, claim := range u.Claims {
 			if name := s.volumeOf(claimref.Key(claim, u.Namespace)); name != "" {
 				pod.Volumes = append(pod.Volumes, name)

@@ -29,12 +29,16 @@ type Volume struct {
 	MaxLag time.Duration `json:"maxLag,omitempty"`
 	// Synchronous is "true" or "strict" while that is in force. MaxLag then bounds only the writes that were not synced.
 	Synchronous string `json:"synchronous,omitempty"`
-	// SynchronousWith is another claim of its group that asks for that, as it is shown; "": there is none.
+	// SynchronousWith is the claim of its group that makes it so against its own setting, as it is shown, or "".
 	SynchronousWith string `json:"synchronousWith,omitempty"`
+	// Group are the other claims that are used together with it, each as NAMESPACE/NAME.
+	Group []string `json:"group,omitempty"`
 	// Waits is why no pod gets it until its peer is back or a person has decided; "": it does not wait.
 	Waits string `json:"waits,omitempty"`
 	// Uncopyable is why it has no copy in sync, and gets none by waiting; nil: it has one, or may get one.
 	Uncopyable *Obstacle `json:"uncopyable,omitempty"`
+	// Direct is why it is not synchronous although that is its default, and so would wait for its peer; nil: no reason is known.
+	Direct *Obstacle `json:"direct,omitempty"`
 	// Unfenced: its pods hold no lease, and run on when its peer is cut off.
 	Unfenced bool `json:"unfenced,omitempty"`
 	// Importing: it has no files yet, and waits for an import.

@@ -51,6 +51,8 @@ func (p *planner) stays(g group) string {
 		return "a cluster of two peers without a witness has no automatic failover"
 	case g.any((*Record).manual):
 		return "its pods may still run there: that peer has not enabled fencing for them yet"
+	case g.unprotected():
+		return "it is not synchronous, so its copies may lack writes that were synced"
 	}
 	if pod := p.remaining(g); pod != "" {
 		return "pod " + pod + " has not been evicted from there"

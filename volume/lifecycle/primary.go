@@ -134,7 +134,7 @@ func (p *planner) mend(g group) {
 			}
 		}
 		// A primary without a lease may have written on while it could not have its copies recorded as outdated.
-		stays := g.any((*Record).manual) || p.unplugged(g) && p.awaits(g) > 0
+		stays := g.any((*Record).manual) || g.unprotected() || p.unplugged(g) && p.awaits(g) > 0
 		if !p.running(g) && (p.ordered(g) || !stays) {
 			p.failOver(g)
 		}

@@ -122,8 +122,9 @@ type Record struct {
 	Every  time.Duration // how often it is copied; 0: as the primary's store likes
 	MaxLag time.Duration // how much a failover may lose; 0: the default
 	Wait   bool          // it waits for its primary instead of failing over
-	// Synchrony is what its claim or its class asks for.
+	// Synchrony is what its claim or its class asks for. If neither has a setting, ByDefault is set.
 	Synchrony Synchrony
+	ByDefault bool
 
 	// What a person has asked for.
 	Target  string // move to this peer
@@ -228,6 +229,11 @@ func (r Record) Promoted(p Promotion) Record {
 
 // manual tells whether only a person gives the volume another primary while this one is away.
 func (r *Record) manual() bool { return r.Wait || r.Pinned }
+
+// FailsOver reports whether a copy would take over automatically, as far as the volume's own record tells.
+func (r *Record) FailsOver() bool {
+	return !r.manual() && !(group{r}).unprotected() && len(r.InSync) > 0
+}
 
 // with is a set of names, sorted, that has one or has it not.
 func with(set []string, name string, has bool) []string {

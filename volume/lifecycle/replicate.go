@@ -193,20 +193,21 @@ func (p *planner) tend(g group) {
 	}
 	var inSync, mirrors []string
 	event := Event{}
+	journaled, enforces := len(p.journaled(g)) == len(g), p.enforces(g)
 	for _, peer := range g.copies() {
 		was := g.inSync(peer)
 		is := was && p.allowed(g, peer) || p.fit(g, peer) && p.heard(g, peer) <= recent
-		if p.enforces(g) {
+		if enforces {
 			is = is && p.promotable(g, peer)
 			mirrors = with(mirrors, peer, is || p.waitsFor(g, peer))
-		} else if g.synchrony() != "" && g.any(func(r *Record) bool { return r.Synchronous != "" }) {
+		} else if journaled && g.any(func(r *Record) bool { return r.Synchronous != "" }) {
 			is = false // it has been joined by a volume that has no journal yet
 		}
 		inSync = with(inSync, peer, is)
 		if was && p.mirror(g, peer).Stalled {
 			event = Event{Reason: "NotSynchronous", Warning: true, Message: "The copy on " + peer + " does not confirm writes, " +
 				"and is not promoted by itself until it has caught up: `rookery status` says why"}
-		} else if lag := p.lag(g, peer); was && !is && !p.Stopping && lag != forever && !p.switches(g) {
+		} else if lag := p.lag(g, peer); was && !is && !p.Stopping && lag != forever && (!enforces || g.synchronous()) {
 			event = Event{Reason: "NotCopied", Warning: true, Message: "The copy on " + peer + " is outdated, and is not promoted " +
 				"by itself until it has caught up: `rookery status` says why"}
 		}
@@ -214,7 +215,7 @@ func (p *planner) tend(g group) {
 	// Pods without a lease may have written for any time since these copies were recorded as in sync.
 	unbounded := slices.ContainsFunc(inSync, func(peer string) bool {
 		m := p.mirror(g, peer)
-		return p.lag(g, peer) >= p.limit(g) || p.enforces(g) && g.any(p.served) && (!m.Exact || m.Optional)
+		return p.lag(g, peer) >= p.limit(g) || enforces && g.any(p.served) && (!m.Exact || m.Optional)
 	})
 	var changed []Record
 	for _, part := range p.regroup(g) {
@@ -224,9 +225,9 @@ func (p *planner) tend(g group) {
 			next.InSync, next.Stopped = inSync, with(r.Stopped, p.Self, p.Stopping)
 			next.Pinned = waits || p.pinned(g) || r.Pinned && (p.Unleased || unbounded)
 			next.Refusing = p.refusing(g, r)
-			if next.Mirrors = mirrors; part.synchrony() == "" {
+			if next.Mirrors = mirrors; part.synchrony() == "" || !journaled {
 				next.Synchronous, next.Mirrors = "", nil
-			} else if p.enforces(g) {
+			} else if enforces {
 				next.Synchronous = part.synchrony()
 			}
 			next.Unwatched, next.Joint, next.Promote, next.Group = false, nil, "", nil

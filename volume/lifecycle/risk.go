@@ -14,6 +14,7 @@ type Health struct {
 	Broken  string            `json:"broken,omitempty"`  // why its store cannot be opened
 	Failing string            `json:"failing,omitempty"` // why something cannot be done with the volume there
 	Copies  map[string]string `json:"copies,omitempty"`  // why it cannot be copied, by peer
+	Direct  Direct            `json:"direct,omitempty"`  // see [WhyDirect]
 	// Lacking are the peers that say themselves that they have no copy. The primary does not know it.
 	Lacking []string `json:"-"`
 	// Shortfalls are what peers say themselves of the room that it lacks there, by peer.
@@ -32,6 +33,7 @@ type Risk struct {
 	Alone     bool // no second peer that lives has it in sync
 	FailsOver bool // a copy is about to take over by itself
 	Stuck     bool // it is Alone, and no peer that is ready could take a copy
+	Direct    bool // it is not synchronous, and stays so until a person acts or its pods start again
 	// Left is how long a volume that Waits does so at most, after an outage of the site; 0: there is no limit.
 	Left time.Duration
 }
@@ -64,7 +66,7 @@ func Risks(v *View, health map[string]Health) (all []Risk) {
 						"claim, or remove the annotation rookery.io/volume-restore of its PersistentVolume"}
 			}
 			if withdrawn := r.Frozen && r.Wanted == 0; risk.What == "" && !withdrawn {
-				risk = p.unsynchronous(g, p.exposed(g, r, health))
+				risk = p.unsynchronous(g, p.exposed(g, r, health), health[r.Name].Direct)
 			}
 			if risk.What != "" {
 				risk.Volume = r.Name
@@ -95,7 +97,7 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 			strings.Join(r.Copies, " or ")+" back, whose copy may lack the last writes"
 	case !primary.Alive:
 		what, do = "its peer "+name+" is away", "bring "+name+" back, and nothing is lost; or "+promote
-	case h.Broken != "" && h.Lost && left > 0 && !r.Frozen && !g.any((*Record).manual) && len(r.InSync) > 0:
+	case h.Broken != "" && h.Lost && left > 0 && !r.Frozen && !g.any((*Record).manual) && !g.unprotected() && len(r.InSync) > 0:
 		return countdown(r, left, "its disk on "+name+" is missing", "mount that disk (`rookery pools` names it)")
 	case h.Broken != "":
 		return Risk{What: "waits: the volumes of " + name + " cannot be used: " + h.Broken,
@@ -115,7 +117,7 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 		return Risk{What: "has lost a copy: " + what, Do: "bring " + name + " back; else another peer gets it within ten minutes"}
 	}
 	why := ""
-	if member && (!primary.Alive && left == 0 || g.any((*Record).manual)) {
+	if member && (!primary.Alive && left == 0 || g.any((*Record).manual) || g.unprotected()) {
 		why = p.stays(g)
 	}
 	mayHave := func(peer string) bool { return !slices.Contains(h.Lacking, peer) }
@@ -157,13 +159,7 @@ const startOver = "remove the claim's pods (`rookery compose down`, or scale to 
 
 // exposed is the risk of a volume that has fewer good copies than it could have.
 func (p *planner) exposed(g group, r *Record, health map[string]Health) Risk {
-	h, machines := health[r.Name], 0
-	for name, peer := range p.Peers {
-		if name != r.Primary() && !peer.Witness {
-			machines++
-		}
-	}
-	good := 0
+	h, machines, good := health[r.Name], p.otherMachines(g), 0
 	var why, away []string
 	var sent *Record // another volume of the group, for whose transfer it waits
 	for _, peer := range g.copies() {

@@ -109,16 +109,20 @@ func newClaim(name string, notes map[string]string) *v1.PersistentVolumeClaim {
 
 func (w *world) provision(name string, notes map[string]string, copies, home string, origin *volume.Origin) {
 	claim := newClaim(name, notes)
-	class := &storagev1.StorageClass{Parameters: map[string]string{"kind": volume.KindReplicated, "copies": copies}}
 	if origin != nil {
 		claim.Spec.Resources.Requests = origin.Volume.Spec.Capacity
 	}
-	pv, err := volume.Provision(claim, class, home, origin)
+	pv, err := volume.Provision(claim, snapshotsOnly(copies), home, origin)
 	if err != nil {
 		panic(err)
 	}
 	pv.Name, pv.Spec.CSI.VolumeHandle, w.truths[name] = name, name, &truth{}
 	w.change(name, func(*object) { w.objects[name] = &object{pv: pv, claim: claim} })
+}
+
+// snapshotsOnly returns the class of this model, which has no journals. The walks of test/sim have them.
+func snapshotsOnly(copies string) *storagev1.StorageClass {
+	return &storagev1.StorageClass{Provisioner: volume.Driver, Parameters: map[string]string{"copies": copies, "synchronous": "false"}}
 }
 
 func pick[T any](w *world, all []T) (one T, ok bool) {

@@ -270,7 +270,7 @@ func (w *world) useKept() {
 		if err != nil {
 			panic(err)
 		}
-		w.change(name, func(*object) { w.objects[name] = &object{pv: found.Volume(claim, nil), claim: claim} })
+		w.change(name, func(*object) { w.objects[name] = &object{pv: found.Volume(claim, snapshotsOnly("1")), claim: claim} })
 		w.truths[name], w.revived = &truth{data: content(m, name)}, append(w.revived, name)
 		w.deploy(name)
 	case !slices.ContainsFunc(w.records, func(r Record) bool { return r.Restore.Name != "" }):

@@ -17,6 +17,9 @@ const (
 	Strict Synchrony = "strict"
 )
 
+// Stricter reports whether s promises more than other.
+func (s Synchrony) Stricter(other Synchrony) bool { return s != other && (s == Strict || other == "") }
+
 // Journaling is the name of the [Pod] that stands for a [Journal]. It counts as running until that has ended.
 const Journaling = "(its journal)"
 
@@ -52,7 +55,7 @@ func (r *Record) Lenient() bool { return r.Synchronous == Synchronous && r.manua
 // synchrony is the strictest that one of the volumes asks for. It holds for all, since they are of one moment.
 func (g group) synchrony() (most Synchrony) {
 	for _, r := range g {
-		if !r.Frozen && !r.Local && (r.Synchrony == Strict || most == "") {
+		if !r.Frozen && !r.Local && r.Synchrony.Stricter(most) {
 			most = r.Synchrony
 		}
 	}
@@ -70,102 +73,72 @@ func (p *planner) served(r *Record) bool {
 // bypassed tells whether somebody may have a volume's files other than through its journal.
 func (p *planner) bypassed(r *Record) bool { return !p.served(r) && p.running(group{r}) }
 
-// postpone leaves the group of an exposed volume asynchronous while its pods run. They would be restarted, and then wait
-// for whichever program has a file open.
-func (p *planner) postpone(name string) {
-	r := p.record(name)
-	if r == nil {
-		return
-	}
-	var g group
-	for _, member := range with(r.Group, name, true) {
-		if r := p.record(member); r != nil {
-			g = append(g, r)
-		}
-	}
-	if g.synchrony() == "" || g.any(func(r *Record) bool { return r.Synchronous != "" || p.served(r) }) ||
-		!p.PodsUnknown && !slices.ContainsFunc(g.names(), p.written) {
-		return
-	}
-	p.records = slices.Clone(p.records)
-	for _, member := range g.names() {
-		p.record(member).Synchrony = ""
-	}
-}
-
-// enforces tells whether a group is to be recorded as synchronous. Until then it is copied as any other.
+// enforces reports whether a group is to be recorded as synchronous. Until then it is copied as any other.
 func (p *planner) enforces(g group) bool {
-	return g.synchrony() != "" && g.all(func(r *Record) bool { return r.Synchronous != "" || !p.bypassed(r) })
+	return len(p.journaled(g)) == len(g) && g.all(func(r *Record) bool { return r.Synchronous != "" || !p.bypassed(r) })
 }
 
-// switches tells whether a group is about to be recorded as synchronous.
-func (p *planner) switches(g group) bool { return p.enforces(g) && !g.synchronous() }
-
-// journalReady says why the files of a group are not served as its claims ask.
+// journalReady returns why the files of a group are not served as its claims ask, or nil.
 func (p *planner) journalReady(g group) error {
-	switch wanted := g.synchrony() != ""; {
-	case wanted && g.any(p.bypassed):
+	switch journaled := p.journaled(g); {
+	case journaled.any(p.bypassed):
 		return errors.New("it is synchronous, and waits for the pods and programs that have its files from before")
-	case wanted && !g.all(p.served):
+	case !journaled.all(p.served):
 		return errors.New("its journal is being started")
+	case p.obstacle(g) == OwnUsers && g.any(p.served):
+		return errors.New("a pod with hostUsers: false needs its files without a journal before Linux 6.12, " +
+			"and waits until the other pods that have them are restarted")
 	case g.any((*Record).manual): // no copy is promoted by itself, and there may be no quorum
-	case g.any(func(r *Record) bool { return wanted != (r.Synchronous != "") }):
+	case g.any(func(r *Record) bool { return (len(journaled) == len(g)) != (r.Synchronous != "") }):
 		return errors.New("it is not recorded yet whether it is synchronous")
 	}
 	return nil
 }
 
-// serve starts the journals of a synchronous group for whoever is about to get its files.
+// serve starts the journals of a group for whoever is about to get its files.
 func (p *planner) serve(g group) {
-	missing := g.only(func(r *Record) bool { return !p.served(r) })
 	asked := slices.ContainsFunc(p.Pods, func(pod Pod) bool {
 		return (pod.Name == Starting || pod.Name == Journaling) && slices.ContainsFunc(pod.Volumes, g.has)
 	})
-	if asked && len(missing) > 0 && !missing.any(p.bypassed) && p.needsJournal(g) {
+	if !asked {
+		return
+	}
+	missing := p.journaled(g).only(func(r *Record) bool { return !p.served(r) })
+	if len(missing) > 0 && !missing.any(p.bypassed) && p.awaited(g) {
 		p.do(Action{Kind: Serve, Volumes: missing.names()})
 	}
 }
 
-// needsJournal tells whether a synchronous group is waited for, and could be opened but for its journal.
-func (p *planner) needsJournal(g group) bool {
-	return g != nil && g.synchrony() != "" && p.openable(g[0].Name) == nil &&
+// awaited reports whether a pod has a group or waits for it, and could open it but for its journal.
+func (p *planner) awaited(g group) bool {
+	return p.openable(g[0].Name) == nil &&
 		slices.ContainsFunc(p.Pods, func(pod Pod) bool { return pod.Name != Journaling && slices.ContainsFunc(pod.Volumes, g.has) })
 }
 
 // unserve ends the journals that nobody uses or is about to, whatever has become of their volumes.
 func (p *planner) unserve() {
+	runs := func(uses func(name string) bool) bool {
+		return slices.ContainsFunc(p.Pods, func(pod Pod) bool {
+			return pod.Running && pod.Name != Journaling && slices.ContainsFunc(pod.Volumes, uses)
+		})
+	}
 	needed := map[string]bool{} // by volume, so that each group is judged once
 	for _, journal := range p.Pods {
 		if journal.Name != Journaling || p.PodsUnknown {
 			continue
 		}
-		name, g := journal.Volumes[0], p.groupOf(journal.Volumes[0])
+		name := journal.Volumes[0]
 		if _, judged := needed[name]; !judged {
-			needs := p.needsJournal(g)
+			g := p.groupOf(name)
+			needs := len(p.journaled(g)) > 0 && (runs(g.has) || p.awaited(g))
 			for _, r := range g {
 				needed[r.Name] = needs
 			}
 		}
-		if !needed[name] && !slices.ContainsFunc(p.Pods, func(pod Pod) bool {
-			has := slices.Contains(pod.Volumes, name) || g.synchrony() != "" && slices.ContainsFunc(pod.Volumes, g.has)
-			return has && pod.Running && pod.Name != Journaling
-		}) {
+		if !needed[name] && !runs(func(other string) bool { return other == name }) {
 			p.do(Action{Kind: Unserve, Volumes: []string{name}})
 		}
 	}
-}
-
-// Journaled are the volumes whose files this peer gives out only through a journal.
-func Journaled(v *View) (names []string) {
-	if !slices.ContainsFunc(v.Records, func(r Record) bool { return r.Synchrony != "" }) {
-		return nil
-	}
-	for _, g := range newPlanner(v).groups() {
-		if g.synchrony() != "" && g[0].Primary() == v.Self && g[0].joins() {
-			names = append(names, g.names()...)
-		}
-	}
-	return names
 }
 
 // hasAcknowledged tells whether a volume has every write that was acknowledged in the epoch of a position. A later

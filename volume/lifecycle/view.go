@@ -39,6 +39,10 @@ type View struct {
 	Journals map[string]Journal
 	// Exposed are the volumes whose files programs of the machine can open directly, in a live folder.
 	Exposed []string
+	// Occupied are those of Exposed whose folder could not be cleared, because a program has a file open.
+	Occupied []string
+	// NoFUSE reports that this machine cannot serve a journal.
+	NoFUSE bool
 
 	// For [Lead] and [Place]:
 	Fenced map[string]bool  // peers on which no pod that needs a lease runs, and none starts before the actions are done
@@ -71,6 +75,7 @@ type Pod struct {
 	Peer    string
 	Volumes []string
 	Running bool // it has been given their files; else it waits for them
+	Direct  bool // it cannot use files through a journal: it has its own user IDs, which this kernel does not map for FUSE
 }
 
 // Entry is what a peer notes on its disk about the data that it has of a volume.
@@ -148,9 +153,6 @@ func newPlanner(v *View) *planner {
 				p.rollForward(v.Records[i].Name, name, promotion)
 			}
 		}
-	}
-	for _, name := range v.Exposed {
-		p.postpone(name)
 	}
 	return p
 }

@@ -102,14 +102,17 @@ func (b *Binder) Volumes() (names []string) {
 	return names
 }
 
-// Exposed are those of [Binder.Volumes] whose files programs may open other than through a journal. It does not block.
-func (b *Binder) Exposed() (names []string) {
+// Exposed returns those of [Binder.Volumes] whose files programs may open other than through a journal, and those among them
+// whose folder could not be cleared. It does not block.
+func (b *Binder) Exposed() (all, occupied []string) {
 	for _, one := range b.all() {
 		if a := one.anchor.Load(); a != nil && a.Journal == "" && !one.cleared.Load() {
-			names = append(names, a.Volume)
+			if all = append(all, a.Volume); one.occupied.Load() {
+				occupied = append(occupied, a.Volume)
+			}
 		}
 	}
-	return names
+	return all, occupied
 }
 
 // Show has the volume mounted on top of a folder's FUSE mount: now if it can be, and whenever it comes to this peer.

@@ -22,11 +22,12 @@ import (
 // binding gathers the [bindFacts] of one folder, and takes the steps that [decideBind] returns.
 type binding struct {
 	*Binder
-	claim   folder.Entry // without a path
-	anchor  atomic.Pointer[bindmount.Anchor]
-	failure atomic.Pointer[error]   // of the last step
-	request atomic.Pointer[request] // nil: no operation is under way that has asked for the files
-	cleared atomic.Bool             // the folder's mount was taken away, since the volume becomes synchronous
+	claim    folder.Entry // without a path
+	anchor   atomic.Pointer[bindmount.Anchor]
+	failure  atomic.Pointer[error]   // of the last step
+	request  atomic.Pointer[request] // nil: no operation is under way that has asked for the files
+	cleared  atomic.Bool             // the folder's mount was taken away, since the volume becomes synchronous
+	occupied atomic.Bool             // that has failed
 
 	busy           sync.Mutex // guards the rest
 	path           string     // "": the folder is not attached
@@ -79,10 +80,11 @@ func (b *binding) facts() bindFacts {
 	f.planned = f.planned || f.files == needed && b.locked(b.name())
 	b.unsupported = b.unsupported && f.files == current // it may come back in another pool
 	if a := b.anchor.Load(); a != nil {
-		synchronous := b.server.cfg.Copier.Synchronous(a.Volume)
+		synchronous := b.server.cfg.Copier.WantsJournal(a.Volume)
 		b.cleared.Store(b.cleared.Load() && synchronous)
 		f.bypasses, f.detours = synchronous && a.Journal == "" && !b.cleared.Load(), !synchronous && a.Journal != ""
 	}
+	b.occupied.Store(b.occupied.Load() && f.bypasses)
 	claim, _ := b.objects()
 	f.wanted = b.path != "" && !b.shown && !b.vacated && !b.cleared.Load() && !b.unsupported &&
 		claim != nil && folder.StatusOf(claim).Peer == b.server.cfg.Self
@@ -140,6 +142,9 @@ func (b *binding) step(ctx context.Context) {
 		what, err = "shows outdated files", b.hide()
 	case stepClear:
 		what, err = "keeps its volume from becoming synchronous", b.clear()
+		if b.occupied.Swap(err != nil) != (err != nil) {
+			b.server.cfg.Copier.Changed()
+		}
 	case stepRecall, stepDetach, stepTerminate, stepKill:
 		err = b.recall(ctx, func(a *bindmount.Anchor) (bool, error) { return false, b.evict(a, next, f.files) })
 		b.blocked = cmp.Or(b.blocked, time.Now())

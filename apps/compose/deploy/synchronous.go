@@ -31,8 +31,7 @@ func (u *upgrade) checkSynchronous(ctx context.Context) error {
 			continue
 		}
 		if old := u.survey.Site.Claims[claim.Name]; old != nil && old.Spec.VolumeName != "" && !volume.AsksForSynchrony(old) {
-			u.note("volumes", "%s becomes synchronous. Unless another volume of its group is so already, "+
-				"that restarts the containers that have one of them", alias.InProject(claim))
+			u.note("volumes", "unless %s is synchronous already, this restarts the containers that have a volume of its group", alias.InProject(claim))
 		}
 	}
 	return nil

@@ -43,6 +43,7 @@ func (t *translation) placement() {
 		t.joinProject()
 		t.joinLenders()
 	}
+	t.synchronies().warnOfOverruled()
 	for _, group := range t.volumeGroups() {
 		var all pod
 		for _, p := range group {

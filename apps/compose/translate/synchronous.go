@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"fmt"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -24,18 +25,75 @@ type synchronyWish struct {
 	path, value string
 }
 
-func (t *translation) synchronize(wishes []synchronyWish) {
+func (t *translation) synchronies() synchronies {
 	s := synchronies{translation: t}
 	for _, object := range t.plan.Objects {
 		if claim, is := object.(*v1.PersistentVolumeClaim); is {
 			s.claims = append(s.claims, claim)
 		}
 	}
+	return s
+}
+
+func (t *translation) synchronize(wishes []synchronyWish) {
+	s := t.synchronies()
 	for _, w := range wishes {
 		if w.value != "" {
 			s.grant(w.user, w.path+"."+extensionKey+".synchronous", w.value)
 		}
 	}
+	s.grantRest()
+}
+
+// grantRest applies the project's own key to the replicated claims that have no setting.
+func (s synchronies) grantRest() {
+	const key = extensionKey + ".synchronous"
+	given, _ := s.project.Extensions[extensionKey].(map[string]any)
+	setting, has := given["synchronous"]
+	if !has || len(given) > 1 {
+		s.reportMisplaced("", s.project.Extensions)
+		return
+	}
+	value := fmt.Sprint(setting)
+	wanted, err := volume.ParseSynchrony(value)
+	if err != nil {
+		s.refuse(key, "%q is not understood: %v", value, err)
+		return
+	}
+	for _, claim := range s.claims {
+		if claim.Annotations[volume.SynchronousAnnotation] == "" && volume.BuiltInKind(claim) != volume.KindLocal {
+			s.check(key, claim, wanted)
+			claim.Annotations[volume.SynchronousAnnotation] = value
+		}
+	}
+}
+
+// warnOfOverruled warns of a volume that stays synchronous against its setting, because another one of its group is. It
+// runs when the groups are complete.
+func (s synchronies) warnOfOverruled() {
+	for _, group := range s.volumeGroups() {
+		var off, on *v1.PersistentVolumeClaim
+		for _, claim := range s.claims {
+			uses := func(p *pod) bool { return slices.Contains(s.exclusiveClaims(p), claim.Name) }
+			switch {
+			case !slices.ContainsFunc(group, uses) || volume.BuiltInKind(claim) != volume.KindReplicated:
+			case claim.Annotations[volume.SynchronousAnnotation] == "false":
+				off = claim
+			case volume.AsksForSynchrony(claim) || !s.turnedOff(claim):
+				on = claim
+			}
+		}
+		if off != nil && on != nil {
+			s.warn("volumes", "%s stays synchronous, because it is copied together with %s. To turn that off for all volumes, "+
+				"write `x-rookery: {synchronous: false}` at the top of the file", alias.InProject(off), alias.InProject(on))
+		}
+	}
+}
+
+// turnedOff reports whether the existing claim of a planned one is annotated as asynchronous.
+func (s synchronies) turnedOff(claim *v1.PersistentVolumeClaim) bool {
+	old := s.site.Claims[claim.Name]
+	return old != nil && old.Annotations[volume.SynchronousAnnotation] == "false"
 }
 
 func (s synchronies) grant(u user, key, value string) {

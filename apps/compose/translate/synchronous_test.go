@@ -41,6 +41,10 @@ func TestSynchronous(t *testing.T) {
 		"both alike":               {file: mountOf(named+", "+on, synchronous(`"true"`)), claims: "[true]"},
 		"both unlike":              {file: mountOf(named+", "+synchronous("false"), on), refusal: "db is false here and true elsewhere"},
 		"off":                      {file: mountOf(named, synchronous("false")), claims: "[false]"},
+		"the project":              {file: synchronous("false") + "\n" + mountOf("type: volume", ""), claims: "[false]"},
+		"the project and a volume": {file: synchronous("false") + "\n" + mountOf(named, on), claims: "[true]"},
+		"the project, and local":   {file: on + "\n" + mountOf(named, "x-rookery: {local: true}"), claims: "[]"},
+		"the project, wrongly":     {file: synchronous("always") + "\n" + mountOf(named, ""), refusal: "write true, strict or false"},
 		"a wrong value":            {file: mountOf(named, synchronous("always")), refusal: "write true, strict or false"},
 		"a wrong key":              {file: mountOf(named, "x-rookery: {synchronus: true}"), refusal: `did you mean "synchronous"?`},
 		"an anonymous volume":      {file: mountOf("type: volume, "+on, ""), claims: "[true]"},
@@ -81,6 +85,19 @@ func TestSynchronous(t *testing.T) {
 				t.Errorf("the claims say %v, want %s", values, c.claims)
 			}
 		})
+	}
+}
+
+func TestOneVolumeDoesNotMakeItsGroupAsynchronous(t *testing.T) {
+	const file = `
+services: {app: {image: app, volumes: ["media:/m", "db:/d"]}}
+volumes: {media: {x-rookery: {synchronous: false}}, db: {}}
+`
+	for more, warns := range map[string]bool{"": true, synchronous("false"): false} {
+		findings := fmt.Sprint(translatedAt(t, threePeers(), file+more).Findings)
+		if strings.Contains(findings, "media stays synchronous, because it is copied together with db") != warns {
+			t.Errorf("with %q: %s", more, findings)
+		}
 	}
 }
 

@@ -84,7 +84,6 @@ func (t *translation) reportUnkept() {
 		t.warn(rotating[0].key("logging.options"), "the peers rotate the logs of %s by their own settings",
 			strings.Join(names, ", "))
 	}
-	t.reportMisplaced("", t.project.Extensions)
 	for name, network := range t.project.Networks {
 		t.reportMisplaced("networks."+name+".", network.Extensions)
 	}

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -94,7 +95,7 @@ func hostEndpoints(plan *compose.Plan, host string) []string {
 // copyState is how far a project's volumes are copied.
 type copyState struct {
 	pending bool              // one is not known to have a copy yet
-	stuck   *inventory.Volume // the largest that gets none by waiting; nil: there is none
+	stuck   *inventory.Volume // the largest that would not fail over, and does not come to by waiting; nil: there is none
 }
 
 func copiesOf(plan *compose.Plan, all []inventory.Volume) (state copyState) {
@@ -105,7 +106,7 @@ func copiesOf(plan *compose.Plan, all []inventory.Volume) (state copyState) {
 			continue
 		}
 		state.pending = state.pending || !slices.ContainsFunc(v.Copies, isGood)
-		if used && v.Uncopyable != nil && (state.stuck == nil || v.Used > state.stuck.Used) {
+		if used && cmp.Or(v.Uncopyable, v.Direct) != nil && (state.stuck == nil || v.Used > state.stuck.Used) {
 			state.stuck = &v
 		}
 	}
@@ -141,8 +142,9 @@ func survival(plan *compose.Plan, peers int, state copyState) string {
 		ties = slices.Concat([]string{"the cluster's size (it takes three peers, or two and a witness)"}, ties)
 	}
 	if v := state.stuck; len(ties) == 0 && v != nil {
+		why := cmp.Or(v.Uncopyable, v.Direct)
 		return fmt.Sprintf("Project %s does not survive the loss of its machine: %s %s. What to do: %s.",
-			plan.Project, v.Shown(), v.Uncopyable.What, v.Uncopyable.Do)
+			plan.Project, v.Shown(), why.What, why.Do)
 	} else if len(ties) == 0 && state.pending {
 		return fmt.Sprintf("Project %s survives the loss of its machine as soon as `rookery volumes` shows its copies.", plan.Project)
 	} else if len(ties) == 0 {

@@ -230,14 +230,17 @@ func (s Survey) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: t.copies(r), Unfenced: r.Pinned,
 			Restoring: r.Awaiting && !r.Importing, Unsettled: unsettled(r, checkpoints), Damaged: primary.Data[r.Name].Damaged,
 			Pool: pv.Annotations[volume.InPoolAnnotation], Alias: aliases[r.Claim],
-			Synchronous: string(r.Synchronous), SynchronousWith: t.synchronousWith(r),
+			Synchronous: string(r.Synchronous),
 		}
+		v.Group, v.SynchronousWith = t.together(r.Name)
 		if risk := risks[r.Name]; risk.Waits && t.folders[r.Claim].Moving {
 			v.Waits = "waits: its files are being moved into its folder"
 		} else if risk.Waits {
 			v.Waits = risk.What
 		} else if risk.Stuck {
 			v.Uncopyable = &inventory.Obstacle{What: risk.What, Do: risk.Do}
+		} else if risk.Direct {
+			v.Direct = &inventory.Obstacle{What: risk.What, Do: risk.Do}
 		}
 		v.Transfers = transfers(primary.Sending[r.Name], v.Used)
 		out = append(out, v)
@@ -248,19 +251,20 @@ func (s Survey) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 	return out, nil
 }
 
-// synchronousWith is [inventory.Volume.SynchronousWith].
-func (t *site) synchronousWith(r lifecycle.Record) (with string) {
-	if r.Synchronous == "" {
-		return ""
-	}
-	for _, other := range lifecycle.GroupOf(&t.View, r.Name) {
-		if other.Synchrony == r.Synchronous && other.Name == r.Name {
-			return ""
-		} else if other.Synchrony == r.Synchronous {
+// together returns [inventory.Volume.Group] and [inventory.Volume.SynchronousWith].
+func (t *site) together(name string) (claims []string, with string) {
+	group := lifecycle.GroupOf(&t.View, name)
+	own := slices.IndexFunc(group, func(r lifecycle.Record) bool { return r.Name == name })
+	for i, other := range group {
+		if i == own || other.Claim == "" {
+			continue
+		}
+		claims = append(claims, other.Claim)
+		if other.Synchrony.Stricter(group[own].Synchrony) && (with == "" || other.Synchrony == lifecycle.Strict) {
 			with = other.Shown()
 		}
 	}
-	return with
+	return claims, with
 }
 
 // recordedCopy is what a volume's record says of a peer's copy.

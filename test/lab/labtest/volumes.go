@@ -17,6 +17,8 @@ type Volume struct {
 	Name, Claim, Kind, Peer, Waits string
 	Bytes                          int64
 	Copies                         []Copy
+	Synchronous                    string
+	Direct                         *struct{ What, Do string }
 }
 
 // Copy is what another peer has of a volume; At is zero if it has nothing yet.

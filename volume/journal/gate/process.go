@@ -28,6 +28,15 @@ type Process struct {
 // DirIn is [Process.Dir] in the run directory of a peer's mounts.
 func DirIn(run string) string { return filepath.Join(run, "journals") }
 
+// Available reports whether the machine has FUSE. Other errors are left for the gate to report when it mounts a volume.
+func (Process) Available() bool {
+	fd, err := unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0) // this loads the module
+	if err == nil {
+		unix.Close(fd)
+	}
+	return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) && err != unix.ENODEV
+}
+
 // Dial connects to the gate. If there is none, it starts one if start is set, and else the error is [ErrNotRunning].
 // What a gate that has died has left is unmounted. Calls with start must not overlap with others.
 func (p Process) Dial(start bool) (net.Conn, error) {

@@ -25,6 +25,7 @@ import (
 // Gate is the way to a machine's journal process. [gate.Process] has the contract.
 type Gate interface {
 	Dial(start bool) (net.Conn, error)
+	Available() bool
 }
 
 // Config is what [Journals] need.
@@ -174,6 +175,9 @@ func (j *Journals) ask(ctx context.Context, r gate.Request) error {
 		return context.Cause(ctx)
 	}
 }
+
+// Available reports whether this machine can serve volumes.
+func (j *Journals) Available() bool { return j.cfg.Gate.Available() }
 
 // Serve mounts the files of a volume through a journal. No sync returns there until [Journals.Steer] says how.
 func (j *Journals) Serve(ctx context.Context, name, dir string) error {

@@ -95,6 +95,8 @@ type gateOf struct {
 
 func (m mountsOf) Gate() relay.Gate { return gateOf{m.journals, m.process} }
 
+func (gateOf) Available() bool { return true }
+
 func (g gateOf) Dial(start bool) (net.Conn, error) {
 	return call(g.daemon, func() (net.Conn, error) {
 		p := g.socket.process(start)
