@@ -50,6 +50,7 @@ HELMS       = $(call long,e2e,bin/helm3)
 DEBIAN      = $(call long,packages,bin/debian)
 DOCKER      = $(call long,compose,bin/docker-compose bin/docker-clients bin/systems/debian13 bin/systems/docker)
 GATEWAY     = $(call long,gateway,bin/gateway-conformance bin/gateway-echo.tar)
+SHOP        = $(call long,halfdead,bin/systems/month)
 DEVICES     = $(call long,devices,bin/device-plugins.tar bin/dra-driver.tar bin/pod-signer.tar)
 OPERATORS   = $(call long,operators,$(patsubst %,bin/operators/%.tar,controller webhook cainjector source-controller kustomize-controller cnpg))
 GATEWAY_IMAGES := $(addprefix gateway-api/echo-basic:,v1.5.1 v1.6.0-dev.2 v1.6.0-dev.3) coredns/coredns:v1.12.2
@@ -277,8 +278,12 @@ bin/systems/docker:
 	test/systems/root.sh debian13 $@ docker.io docker-cli docker-compose git jq mosquitto-clients
 	echo 'module systems' >$(@D)/go.mod
 
-bin/month.tar: test/compose/testdata/month/image.sh | bin/systems/docker
+bin/month.tar: test/compose/testdata/month/image.sh | bin/systems/debian13
 	$< $@
+
+# The same files in a directory, for the applications of test/halfdead.
+bin/systems/month: bin/month.tar
+	rm -rf $@ $@.new && mkdir $@.new && tar xf $< -C $@.new && mv $@.new $@ && touch $@
 
 # The program of an earlier commit, for test/release. Go's cache serves as far as that commit has today's GOFLAGS.
 bin/rookery-%: | deps-go
@@ -287,7 +292,7 @@ bin/rookery-%: | deps-go
 	  MAKEFLAGS= make -C "$$source" bin/rookery VERSION=$* && install -D "$$source/bin/rookery" $@.new && mv $@.new $@
 
 # RUN=TestName runs that test alone; with ROOKERY_LAB_SYSTEM=debian13 or podman6 the peers boot that system.
-lab-test: build bin/gotestsum $(RELEASE) $(HELMS) $(GATEWAY) $(OPERATORS) $(DEVICES) $(DEBIAN) $(DOCKER) $(LIVED_IN) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
+lab-test: build bin/gotestsum $(RELEASE) $(HELMS) $(GATEWAY) $(OPERATORS) $(DEVICES) $(DEBIAN) $(DOCKER) $(SHOP) $(LIVED_IN) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
 	packages='$(LABS)'; [ -z '$(RUN)' ] || packages=$$(grep -rlE 'func ($(RUN))\(' $(LABS) | xargs -r dirname | sort -u | sed 's,^test,./test,'); \
 	test/run.sh $(or $(TIER),labs)$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$') $(if $(SKIP),-skip='^($(SKIP))$$')
 

@@ -100,7 +100,11 @@ func fateText(v removal.Volume, now time.Time) string {
 		if v.Copy.Synchronous {
 			return "fails over to its synchronous copy on " + v.Copy.Peer
 		}
-		return fmt.Sprintf("fails over to its copy on %s (%s old)", v.Copy.Peer, ago(max(now.Sub(*v.Copy.At), 0)))
+		text := fmt.Sprintf("fails over to its copy on %s (%s old)", v.Copy.Peer, ago(max(now.Sub(*v.Copy.At), 0)))
+		if v.Unprotected {
+			text += ", without the later writes: it was not synchronous"
+		}
+		return text
 	case removal.Outdated:
 		return fmt.Sprintf("has only an outdated copy (on %s, %s old) and waits: `rookery volumes promote %s` fails "+
 			"over to it, without the later writes", v.Copy.Peer, ago(max(now.Sub(*v.Copy.At), 0)), v.Shown())

@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/volume/files/beneath"
+	"github.com/rundigitalplatform/rookery/volume/journal/gate"
 )
 
 // UseLabel has all that is made for containers labelled with this SELinux context; empty: nothing is. What is
@@ -35,7 +36,9 @@ func (m *Manager) labelNew(ctx context.Context, dir string) error {
 func (m *Manager) labelClaimed(ctx context.Context, pod *v1.Pod, dir string, first bool) error {
 	sc := pod.Spec.SecurityContext
 	trusts := sc != nil && sc.FSGroupChangePolicy != nil && *sc.FSGroupChangePolicy == v1.FSGroupChangeOnRootMismatch
-	if m.label == "" || !first || trusts {
+	if gate.IsMount(dir) { // all its files have the label of FUSE
+		return nil
+	} else if m.label == "" || !first || trusts {
 		return m.labelNew(ctx, dir)
 	}
 	return m.labelAll(ctx, dir)

@@ -63,7 +63,8 @@ func stage(fd int, target string, s staged) error {
 		// What is mounted below is left as it is: file systems such as /proc cannot do this.
 		attr := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP, Userns_fd: uint64(s.users.Fd())}
 		if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); err != nil {
-			return fmt.Errorf("hostUsers: false needs a file system with idmapped mounts (tmpfs has them since Linux 6.3): %w", err)
+			return fmt.Errorf("hostUsers: false needs a file system with idmapped mounts (tmpfs has them since Linux 6.3; "+
+				"a synchronous volume since 6.12, and otherwise needs `synchronous: false`): %w", err)
 		}
 	}
 	if err := unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {

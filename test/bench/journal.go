@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/test/lab"
-	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // journaledFolder makes $0/site/files a synchronous live folder whose volume is on this peer, beside $0/site/plain and the
@@ -21,7 +20,7 @@ services:
   app:
     image: localhost/busybox:1
     command: sleep infinity
-    volumes: [{type: bind, source: ./files, target: /files, x-rookery: {synchronous: true}}]
+    volumes: [./files:/files]
 END
 rookery compose up -d; rookery volumes move ./files h1
 until findmnt -no FSTYPE files | grep -q journal; do ((SECONDS < 120)); sleep 0.5; done
@@ -86,7 +85,7 @@ func measureJournal(ctx context.Context, b *bench) (all []figure, err error) {
 	if err != nil {
 		return nil, err
 	}
-	rate, err := b.pgbenchOn(ctx, volume.SynchronousClass)
+	rate, err := b.pgbenchOn(ctx, true)
 	rate.name, rate.budget, rate.yardstick = "journal/pgbench", 0.27, rate.yardstick+"; the goal is 0.45"
 	return append(all, rate), err
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// pgbenchPod takes the class of its volume, and also has a directory of the same disk.
+// pgbenchPod takes an annotation of its claim, and also has a directory of the same disk.
 const pgbenchPod = `
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: {name: pgbench}
-spec: {storageClassName: %s, accessModes: [ReadWriteOnce], resources: {requests: {storage: 2G}}}
+metadata: {name: pgbench, annotations: {%s}}
+spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 2G}}}
 ---
 apiVersion: v1
 kind: Pod
@@ -40,21 +40,30 @@ const (
 awk '$1 == "tps" {print $3}' /tmp/out`
 )
 
+// synchrony returns the annotation of a claim that is asynchronous, or none for the default.
+func synchrony(synchronous bool) string {
+	if synchronous {
+		return ""
+	}
+	return volume.SynchronousAnnotation + `: "false", `
+}
+
+// measurePgbench measures an asynchronous volume. The group journal has the default.
 func measurePgbench(ctx context.Context, b *bench) ([]figure, error) {
-	rate, err := b.pgbenchOn(ctx, "replicated")
+	rate, err := b.pgbenchOn(ctx, false)
 	rate.name, rate.budget = "pgbench/transactions", 0.5
 	return []figure{rate}, err
 }
 
 // pgbenchOn runs pgbench in both places by turns. The copy catches up before each turn in the directory.
-func (b *bench) pgbenchOn(ctx context.Context, class string) (rate figure, err error) {
+func (b *bench) pgbenchOn(ctx context.Context, synchronous bool) (rate figure, err error) {
 	spec, err := image.Postgres("localhost/pgbench:1", "bin/pgbench", "bin/pg_ctl")
 	if err != nil {
 		return rate, err
 	}
 	err = b.inLab(ctx, lab.Options{Peers: 3}, func(l *lab.Lab) error {
 		archive, manifest := l.Dir+"/pgbench.tar", l.Dir+"/pgbench.yaml"
-		err := errors.Join(image.WriteFile(archive, spec), os.WriteFile(manifest, fmt.Appendf(nil, pgbenchPod, class), 0o600))
+		err := errors.Join(image.WriteFile(archive, spec), os.WriteFile(manifest, fmt.Appendf(nil, pgbenchPod, synchrony(synchronous)), 0o600))
 		for _, line := range []string{
 			"image load " + archive, "apply -f " + manifest, "wait --for=condition=Ready pod/pgbench --timeout=3m",
 		} {
@@ -76,7 +85,7 @@ func (b *bench) pgbenchOn(ctx context.Context, class string) (rate figure, err e
 		}
 		for range 5 {
 			_, err := awaitCopy(ctx, l)
-			if err := errors.Join(err, awaitInSync(ctx, l, class == volume.SynchronousClass)); err != nil {
+			if err := errors.Join(err, awaitInSync(ctx, l, synchronous)); err != nil {
 				return err
 			}
 			for _, place := range places {

@@ -84,7 +84,7 @@ func (b *bench) synchronousFailover(ctx context.Context, site *loss.Site) (figur
 	ours, ordinary := median(took[true]), median(took[false])
 	// A tenth is for the moment at which gossip probes the peer.
 	return figure{name: "synchronous/failover", value: ours / ordinary, unit: "x", budget: 1.1,
-		yardstick: fmt.Sprintf("%.1f s, an ordinary volume %.1f s", ours, ordinary)}, nil
+		yardstick: fmt.Sprintf("%.1f s, an asynchronous volume %.1f s", ours, ordinary)}, nil
 }
 
 // setSynchronous changes the volume of package loss, and waits until its pod can write to it.

@@ -18,7 +18,6 @@ import (
 	"github.com/rundigitalplatform/rookery/test/image"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
-	"github.com/rundigitalplatform/rookery/volume"
 )
 
 const (
@@ -106,7 +105,7 @@ const (
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: %s, annotations: {%s}}
-spec: {storageClassName: %s, accessModes: [ReadWriteOnce], resources: {requests: {storage: 200Mi}}}
+spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 200Mi}}}
 `
 	wearPod = `---
 apiVersion: v1
@@ -133,11 +132,7 @@ func (c wearCase) manifest() (text string) {
 		if c.limited {
 			annotation = ""
 		}
-		class := "replicated"
-		if c.mirrored {
-			class = volume.SynchronousClass
-		}
-		text += fmt.Sprintf(wearClaim, name, annotation, class)
+		text += fmt.Sprintf(wearClaim, name, synchrony(c.mirrored)+annotation)
 		return "persistentVolumeClaim: {claimName: " + name + "}"
 	}
 	for i := range c.busy + c.idle {

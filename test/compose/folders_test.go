@@ -216,7 +216,7 @@ const writerFile = `services:
 // held starts a command, and returns when that has named this shell. bound waits for the folder's bind mount.
 const openFilePrelude = `
 held() { : >said; "$@" >said 2>&1 3>&- & until grep -q "bash ($$)" said; do kill -0 $! || { cat said; false; }; sleep 0.2 3>&-; done; }
-bound() { until test "$(stat -fc %T data)" = btrfs; do sleep 0.2; done; }
+bound() { until findmnt -no FSTYPE "$PWD/data" | tail -1 | grep -xE 'btrfs|fuse.rookery-journal' >/dev/null; do sleep 0.2; done; }
 pod() { rookery -n "${0##*/}" get pods -o jsonpath='{.items[*].metadata.uid}{.items[*].metadata.deletionTimestamp}'; }`
 
 // Each planned operation names a program with an open file, stops nothing meanwhile, and can be interrupted.

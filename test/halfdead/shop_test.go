@@ -21,11 +21,37 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
-//go:embed testdata/shop.yaml
-var shopManifest string
+var (
+	//go:embed testdata/shop.yaml
+	shopManifest string
+	//go:embed testdata/applications.yaml
+	applicationsManifest string
+	//go:embed testdata/applications.sh
+	applicationsScript []byte
+)
 
-// databases are the shop's: Postgres, and SQLite in two journal modes.
-func databases() []string { return []string{"postgres", "wal", "delete"} }
+// database is a program of the shop that acknowledges commits.
+type database struct {
+	name, container string
+	audit           string // a script that prints "ok" if the data is intact, and then the IDs that it has. $0 is the name
+	slow            bool   // it makes only a few commits a second
+}
+
+// databases are Postgres, and SQLite in two journal modes. A soak has those of testdata/applications.sh too.
+func databases() []database {
+	const sqlite = `/usr/bin/sqlite3 -bail /data/$0 '.timeout 60000' 'PRAGMA integrity_check; SELECT id FROM sales'`
+	all := []database{
+		{"postgres", "tellers", `pg_amcheck --heapallindexed postgres && echo ok && psql -XqtAc 'SELECT id FROM sales'`, false},
+		{"wal", "tellers", sqlite, false},
+		{"delete", "tellers", sqlite, false},
+	}
+	if !testing.Short() {
+		for _, name := range []string{"mariadb", "redis", "gitea", "wordpress", "syncthing"} {
+			all = append(all, database{name, "applications", "bash /receipts/applications.sh audit $0", true})
+		}
+	}
+	return all
+}
 
 // shop is the pod of testdata/shop.yaml, and where it was when it last settled.
 type shop struct {
@@ -35,9 +61,9 @@ type shop struct {
 	primary, copy, third string
 }
 
-// openShop starts the pod on volumes that are not synchronous.
+// openShop starts the pod on volumes of the default kind.
 func openShop(t *testing.T) *shop {
-	s := &shop{t: t, dir: t.TempDir(), third: "h1"}
+	s := &shop{t: t, dir: t.TempDir(), third: "h1", synchrony: lifecycle.Synchronous}
 	spec, err := image.Postgres("localhost/shop:1", "bin/pg_amcheck")
 	sqlite, missing := image.SQLite()
 	s.must(errors.Join(err, missing))
@@ -45,7 +71,12 @@ func openShop(t *testing.T) *shop {
 	archive := filepath.Join(t.TempDir(), "shop.tar")
 	s.must(errors.Join(image.WriteFile(archive, spec), os.Chmod(s.dir, 0o777)))
 	shared.Sh(t, "h1", "rookery image load "+archive)
-	shared.Apply(t, "h1", strings.Replace(shopManifest, "RECEIPTS", s.dir, 1))
+	manifest, root := shopManifest, s.dir
+	if !testing.Short() {
+		manifest, root = manifest+applicationsManifest, filepath.Join(shared.Bin, "systems", "month")
+		s.must(os.WriteFile(filepath.Join(s.dir, "applications.sh"), applicationsScript, 0o644))
+	}
+	shared.Apply(t, "h1", strings.NewReplacer("RECEIPTS", s.dir, "ROOT", root).Replace(manifest))
 	s.sells(1)
 	s.settle()
 	return s
@@ -70,28 +101,33 @@ func (s *shop) receipts(database string) []string {
 
 // sessions are those of the last receipts.
 func (s *shop) sessions() (all []string) {
-	for _, database := range databases() {
-		receipts := s.receipts(database)
+	for _, d := range databases() {
+		receipts := s.receipts(d.name)
 		all = append(all, filepath.Dir(receipts[len(receipts)-1]))
 	}
 	return all
 }
 
-// sells waits until each database has acknowledged n more commits, on other peers than those named.
+// sells waits until each database has acknowledged n more commits, or a slow one a twentieth of that, on other peers than
+// those named.
 func (s *shop) sells(n int, not ...string) {
 	s.t.Helper()
 	before := map[string]int{}
-	for _, database := range databases() {
-		before[database] = len(s.receipts(database))
+	for _, d := range databases() {
+		before[d.name] = len(s.receipts(d.name))
 	}
-	for _, database := range databases() {
+	for _, d := range databases() {
+		want := n
+		if d.slow {
+			want = 1 + n/20
+		}
 		labtest.Eventually(s.t, labtest.Patience, func() error {
-			fresh := slices.DeleteFunc(s.receipts(database)[before[database]:], func(id string) bool {
+			fresh := slices.DeleteFunc(s.receipts(d.name)[before[d.name]:], func(id string) bool {
 				peer, _, _ := strings.Cut(id, "/")
 				return slices.Contains(not, peer)
 			})
-			if len(fresh) < n {
-				return fmt.Errorf("%s has acknowledged %d of %d commits on other peers than %v", database, len(fresh), n, not)
+			if len(fresh) < want {
+				return fmt.Errorf("%s has acknowledged %d of %d commits on other peers than %v", d.name, len(fresh), want, not)
 			}
 			return nil
 		})
@@ -153,28 +189,24 @@ func (s *shop) says(words ...string) error {
 func (s *shop) audit() (commits int) {
 	s.t.Helper()
 	defer labtest.NoRetry(s.t)
-	for _, database := range databases() {
-		script := `/usr/bin/sqlite3 -bail /data/$0 '.timeout 60000' 'PRAGMA integrity_check; SELECT id FROM sales'`
-		if database == "postgres" {
-			script = `pg_amcheck --heapallindexed postgres && echo ok && psql -XqtAc 'SELECT id FROM sales'`
-		}
-		receipts, out := s.receipts(database), ""
+	for _, d := range databases() {
+		receipts, out := s.receipts(d.name), ""
 		s.must(poll.Retry(s.t.Context(), labtest.Patience, time.Second, func() (err error) {
 			ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 			defer cancel()
-			out, err = shared.Run(ctx, s.third, "rookery", "-n", "shop", "exec", "shop-0", "-c", "tellers", "--", "sh", "-c", script, database)
+			out, err = shared.Run(ctx, s.third, "rookery", "-n", "shop", "exec", "shop-0", "-c", d.container, "--", "sh", "-c", d.audit, d.name)
 			return err
 		}))
 		rows := strings.Split(out, "\n")
 		if rows[0] != "ok" {
-			labtest.Lost(s.t, "%s is damaged: %.500s", database, out)
+			labtest.Lost(s.t, "%s is damaged: %.500s", d.name, out)
 			s.t.FailNow()
 		}
 		commits += len(receipts)
 		slices.Sort(rows)
 		lost := slices.DeleteFunc(receipts, func(id string) bool { _, found := slices.BinarySearch(rows, id); return found })
 		if len(lost) > 0 {
-			labtest.Lost(s.t, "%s lacks %d acknowledged commits, from %s to %s", database, len(lost), lost[0], lost[len(lost)-1])
+			labtest.Lost(s.t, "%s lacks %d acknowledged commits, from %s to %s", d.name, len(lost), lost[0], lost[len(lost)-1])
 			s.t.FailNow()
 		}
 	}

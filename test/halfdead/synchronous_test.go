@@ -45,13 +45,13 @@ func faults() map[string]func(*shop) {
 		"full-copy":           func(s *shop) { s.fill(s.copy, full) },
 		"move-copy":           func(s *shop) { s.move(s.copy) },
 		"move-third":          func(s *shop) { s.move(s.third) },
-		"off-and-on":          func(s *shop) { s.become(""); s.become(lifecycle.Synchronous) },
+		"off-and-on":          func(s *shop) { s.become(""); s.reset() },
 		"strict": func(s *shop) {
 			s.become(lifecycle.Strict)
 			s.do(power, s.copy)
 			s.sells(10)
 			s.do(cureDisk, s.copy)
-			s.become(lifecycle.Synchronous)
+			s.reset()
 		},
 	}
 }
@@ -66,7 +66,7 @@ func plan(random *rand.Rand, steps int) (names []string) {
 	return names[:steps]
 }
 
-// TestSynchronousLosesNoCommit makes the volumes of running databases synchronous, and audits these after each of
+// TestSynchronousLosesNoCommit runs databases on default volumes, and audits them after each of
 // ROOKERY_STEPS faults. ROOKERY_SEED fixes the faults, but not the timing of real peers.
 func TestSynchronousLosesNoCommit(t *testing.T) {
 	seed := labtest.Number(t, "ROOKERY_SEED", 1)
@@ -76,7 +76,6 @@ func TestSynchronousLosesNoCommit(t *testing.T) {
 		names, spread = plan(random, labtest.Number(t, "ROOKERY_STEPS", 100)), 100
 	}
 	s := openShop(t)
-	s.become(lifecycle.Synchronous)
 	for i, name := range names {
 		s.sells(1 + random.IntN(spread)) // or each fault would come right after the snapshot of a new session
 		began := time.Now()
@@ -108,6 +107,13 @@ func (s *shop) become(synchrony lifecycle.Synchrony) {
 	s.settle()
 }
 
+// reset gives the volumes the default again.
+func (s *shop) reset() {
+	s.synchrony = lifecycle.Synchronous
+	shared.Sh(s.t, s.third, "rookery -n shop annotate pvc --all "+volume.SynchronousAnnotation+"-")
+	s.settle()
+}
+
 func (s *shop) blink(host string, strike, cure verb) {
 	s.do(strike, host)
 	s.do(cure, host)
@@ -133,7 +139,7 @@ func (s *shop) loseCopy(strike, cure verb) {
 	}
 	said, alone := false, time.Duration(0)
 	labtest.Eventually(s.t, labtest.Patience, func() error {
-		said = said || s.says("shop/", "synchronous") == nil
+		said = said || s.says("shop/", "copy") == nil
 		asked := time.Since(began) - pause
 		peers, err := s.placed()
 		if err != nil {

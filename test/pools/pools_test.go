@@ -67,11 +67,11 @@ func (s site) reads(name, text string) {
 	s.until("h3", "rookery exec deploy/"+name+" -- cat /data/file", text)
 }
 
-// copied waits until a peer's second disk has a text in a snapshot, and its copy counts.
+// copied waits until a peer's second disk has a text in a snapshot or a journal, and its copy counts.
 func (s site) copied(host, claim, text string) {
 	s.t.Helper()
-	s.until(host, "cat $D/replicated/p*/$("+pv(claim, "name")+")/2*/file", text)
-	s.until("h3", note(claim, "state"), `"inSync":["`+host)
+	s.until(host, "grep -rahFos '"+text+"' $D/replicated/p*/$("+pv(claim, "name")+")/2*/file $D/replicated/journal || true", text)
+	s.until("h3", note(claim, "state"), `"promotable":["`+host)
 }
 
 func TestPools(t *testing.T) {

@@ -57,3 +57,22 @@ func TestAVolumeBecomesSynchronousWhenItsPodNextStarts(t *testing.T) {
 		s.Must(is(s.Lost(notes), 0))
 	})
 }
+
+func TestAnOpenFileInAFolderKeepsNoPodFromStarting(t *testing.T) {
+	Run(t, 1, func(s *Site) {
+		primary := grown(s)
+		before := primary.Containers(notes)
+		primary.machine.HoldFolders(true)
+		s.Must(primary.Apply("an update", Service(notes, 2)))
+		s.Await(15*time.Second, "the new pod", func() error {
+			now := primary.Containers(notes)
+			return is(len(now) == 1 && !slices.Equal(now, before), true)
+		})
+		s.AwaitWrite(notes, 5*time.Second)
+		primary.awaitProblem("is not synchronous")
+
+		primary.machine.HoldFolders(false)
+		s.Must(primary.Apply("another update", Service(notes, 3)))
+		s.AwaitProtected()
+	})
+}

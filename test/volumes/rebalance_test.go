@@ -109,7 +109,7 @@ func returnToAFolder(t *testing.T, c *labtest.Cluster) {
 		t.Helper()
 		return c.Must(t, "h1", "timeout", "5m", "bash", "-ec", `cd "$0"; exec 2>&1
 at() { until rookery -n home get pods -o wide | grep " 1/1 .* $1 "; do sleep 0.5; done; }
-bound() { until test "$(stat -fc %T data)" = btrfs; do sleep 0.2; done; }
+bound() { until findmnt -no FSTYPE "$PWD/data" | tail -1 | grep -xE 'btrfs|fuse.rookery-journal' >/dev/null; do sleep 0.2; done; }
 `+script, dir, file)
 	}
 	do(`rookery uncordon h1; echo "$1" >compose.yaml; rookery compose -p home up -d; at h1; bound`)

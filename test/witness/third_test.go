@@ -43,7 +43,7 @@ func TestAThirdPeerJoinsUnderARunningPod(t *testing.T) {
 		t.Helper()
 		labtest.Eventually(t, patience, func() error {
 			state := c.Sh(t, "h1", `rookery get pv -o jsonpath={.items[0].metadata.annotations.rookery\.io/volume-state}`)
-			if strings.Contains(state, `"pinned":true`) != want || !strings.Contains(state, "inSync") {
+			if strings.Contains(state, `"pinned":true`) != want || !strings.Contains(state, "promotable") {
 				return errors.New(state)
 			}
 			return nil

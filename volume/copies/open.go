@@ -78,6 +78,9 @@ func (c *Copier) path(name, journal string) (string, error) {
 	return c.shelf.opened().Path(name)
 }
 
+// StoreDir returns the directory of a volume in its pool. It is only for measuring: writes there would bypass the journal.
+func (c *Copier) StoreDir(name string) (string, error) { return c.path(name, "") }
+
 // replan waits for a plan whose records were read after the call.
 func (c *Copier) replan(ctx context.Context) error {
 	since := c.now()

@@ -1,6 +1,9 @@
 package lifecycle
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Direct is the reason why a group that is synchronous by default is used without a journal. Such a group is copied by
 // snapshots only, and does not fail over automatically.
@@ -11,6 +14,8 @@ const (
 	SolePeer Direct = "sole peer"
 	// NoFUSE means that the primary's machine cannot serve a journal.
 	NoFUSE Direct = "no FUSE"
+	// Unservable means that the journal of a volume has failed to start.
+	Unservable Direct = "unservable"
 	// OwnUsers means that a pod has [Pod.Direct] set.
 	OwnUsers Direct = "own users"
 	// InUse means that pods have had the files since before the group could be synchronous.
@@ -34,18 +39,38 @@ func (p *planner) otherMachines(g group) (n int) {
 	return n
 }
 
-// obstacle returns why no volume of a group that is synchronous by default gets a journal on this peer, or "".
+// obstacle returns why no volume of a group that is synchronous by default gets a journal on this peer, or "". A group
+// without pods needs no journal to be synchronous, and pods that have one keep it.
 func (p *planner) obstacle(g group) Direct {
 	switch {
 	case g.synchrony() == "" || g.insists():
 	case p.otherMachines(g) == 0:
 		return SolePeer
-	case p.NoFUSE && !g.any(p.served):
+	case !p.wanted(g) || p.hasJournaledPod(g):
+	case p.NoFUSE:
 		return NoFUSE
+	case g.any(p.unservable):
+		return Unservable
 	case slices.ContainsFunc(p.Pods, func(pod Pod) bool { return pod.Direct && slices.ContainsFunc(pod.Volumes, g.has) }):
 		return OwnUsers
 	}
 	return ""
+}
+
+// hasJournaledPod reports whether a pod may have a volume of a group through its journal.
+func (p *planner) hasJournaledPod(g group) bool {
+	served := g.only(p.served)
+	return len(served) > 0 && (p.PodsUnknown || slices.ContainsFunc(p.Pods, func(pod Pod) bool {
+		return pod.Running && !pod.GivesWay() && slices.ContainsFunc(pod.Volumes, served.has)
+	}))
+}
+
+// retryServe is how long pods get the files directly after a journal has failed to start.
+const retryServe = time.Minute
+
+func (p *planner) unservable(r *Record) bool {
+	failed := p.Memory.get(r.Name).Unservable
+	return failed != 0 && !p.served(r) && (p.Now-failed < retryServe || p.written(r.Name))
 }
 
 // switched reports whether a volume has begun to use a journal.

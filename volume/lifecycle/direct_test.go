@@ -26,12 +26,14 @@ func TestWhichVolumesGetAJournalByDefault(t *testing.T) {
 		{"no pod has them", func(*View) {}, "data log", "", false},
 		{"a pod has them from before", runs("data", "log"), "", InUse, true},
 		{"one volume switches before the other", runs("log"), "data", InUse, false},
-		{"the pods are not known yet", func(v *View) { v.PodsUnknown = true }, "", InUse, true},
+		{"the pods are not known yet", func(v *View) { v.PodsUnknown = true }, "", InUse, false},
 		{"a folder gives way", folder, "data log", "", false},
 		{"unless a program has a file open", func(v *View) { folder(v); v.Occupied = v.Exposed }, "data", InUse, false},
 		{"a single peer", func(v *View) { v.Peers = map[string]Peer{"h1": {Alive: true}} }, "", SolePeer, true},
 		{"a peer and a witness", func(v *View) { v.Peers = map[string]Peer{"h1": {Alive: true}, "w": {Witness: true}} }, "", SolePeer, true},
 		{"no FUSE", func(v *View) { v.NoFUSE = true }, "", NoFUSE, true},
+		{"a journal has failed to start", func(v *View) { v.Memory["log"].Unservable = v.Now }, "", Unservable, true},
+		{"long ago", func(v *View) { v.Memory["log"].Unservable = v.Now - retryServe }, "data log", "", false},
 		{"a pod with its own users", func(v *View) { v.Pods[0].Direct = true }, "", OwnUsers, true},
 		{"the record has to say so first", func(v *View) {
 			v.NoFUSE = true
@@ -84,5 +86,18 @@ func TestAGroupThatIsNotSynchronousYetWaitsForItsPrimary(t *testing.T) {
 	lost.Local = nil
 	if slices.Contains(kinds(Plan(lost)), Ask) {
 		t.Error("a primary without its files fails over by itself")
+	}
+}
+
+func TestAWaitingPodTakesNoJournalFromOneThatRuns(t *testing.T) {
+	v := journaled(Mirror{Following: true, Exact: true})
+	byDefault(v)
+	v.Pods = append(v.Pods, Pod{Name: "job", Volumes: []string{"data"}, Direct: true})
+	if got := kinds(Plan(v)); slices.Contains(got, Write) || slices.Contains(got, Unserve) {
+		t.Errorf("it does %v", got)
+	}
+	v.Pods = v.Pods[1:]
+	if got := kinds(Plan(v)); !slices.Contains(got, Unserve) || Openable(v, "data") == nil {
+		t.Errorf("when that pod has ended it does %v", got)
 	}
 }

@@ -35,6 +35,9 @@ type Memory struct {
 	// Shortfall is that of the last heads that this peer was offered.
 	Shortfall Shortfall
 
+	// Unservable is when [Serve] was last given up.
+	Unservable time.Duration
+
 	Asker string        // a peer whose pod waits for the volume
 	Asked time.Duration // when it last said so
 }

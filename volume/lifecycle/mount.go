@@ -32,6 +32,7 @@ func Mountable(v *View, name string) error {
 		return Openable(v, name)
 	case p.Stopping || p.user(g) == nil && p.destination(g) != "":
 		return ErrLeaving
+	case !g.insists() && slices.Contains(p.Exposed, name): // its folder is cleared first, which may fail
 	case mounted && p.journaled(g).has(name) && !p.served(p.record(name)): // they come back through the journal
 		return ErrLeaving
 	}

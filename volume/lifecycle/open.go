@@ -160,7 +160,7 @@ func LeftBehind(v *View) (waiting, unsafe []string) {
 		inSync := slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.inSync(peer) })
 		claims := each(g, func(r *Record) string { return r.Shown() })
 		switch {
-		case len(inSync) == 0 || g.any((*Record).manual):
+		case len(inSync) == 0 || g.any((*Record).manual) || g.unprotected():
 			waiting = append(waiting, claims...)
 		case p.whole(g) && slices.ContainsFunc(inSync, func(peer string) bool { return !p.allowed(g, peer) }):
 			unsafe = append(unsafe, claims...)

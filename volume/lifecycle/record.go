@@ -230,9 +230,12 @@ func (r Record) Promoted(p Promotion) Record {
 // manual tells whether only a person gives the volume another primary while this one is away.
 func (r *Record) manual() bool { return r.Wait || r.Pinned }
 
+// Unprotected reports whether the volume asks to be synchronous, and is not.
+func (r *Record) Unprotected() bool { return group{r}.unprotected() }
+
 // FailsOver reports whether a copy would take over automatically, as far as the volume's own record tells.
 func (r *Record) FailsOver() bool {
-	return !r.manual() && !(group{r}).unprotected() && len(r.InSync) > 0
+	return !r.manual() && !r.Unprotected() && len(r.InSync) > 0
 }
 
 // with is a set of names, sorted, that has one or has it not.

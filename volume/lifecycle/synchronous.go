@@ -86,8 +86,9 @@ func (p *planner) journalReady(g group) error {
 	case !journaled.all(p.served):
 		return errors.New("its journal is being started")
 	case p.obstacle(g) == OwnUsers && g.any(p.served):
-		return errors.New("a pod with hostUsers: false needs its files without a journal before Linux 6.12, " +
-			"and waits until the other pods that have them are restarted")
+		return errors.New("its journal is being ended for a pod with hostUsers: false")
+	case p.PodsUnknown && g.unprotected() && p.obstacle(g) == "" && p.starting(g):
+		return errors.New("it is not known yet which pods have its files")
 	case g.any((*Record).manual): // no copy is promoted by itself, and there may be no quorum
 	case g.any(func(r *Record) bool { return (len(journaled) == len(g)) != (r.Synchronous != "") }):
 		return errors.New("it is not recorded yet whether it is synchronous")
@@ -95,12 +96,14 @@ func (p *planner) journalReady(g group) error {
 	return nil
 }
 
+// starting reports whether somebody asks for the files of a group just now.
+func (p *planner) starting(g group) bool {
+	return slices.ContainsFunc(p.Pods, func(pod Pod) bool { return pod.Name == Starting && slices.ContainsFunc(pod.Volumes, g.has) })
+}
+
 // serve starts the journals of a group for whoever is about to get its files.
 func (p *planner) serve(g group) {
-	asked := slices.ContainsFunc(p.Pods, func(pod Pod) bool {
-		return (pod.Name == Starting || pod.Name == Journaling) && slices.ContainsFunc(pod.Volumes, g.has)
-	})
-	if !asked {
+	if !p.starting(g) && !g.any(p.served) {
 		return
 	}
 	missing := p.journaled(g).only(func(r *Record) bool { return !p.served(r) })

@@ -45,6 +45,9 @@ func directRisk(g group, why Direct) Risk {
 	case NoFUSE:
 		risk.What += primary + " has no /dev/fuse"
 		risk.Do = "run `modprobe fuse` on " + primary + "; or " + accept
+	case Unservable:
+		risk.What += "its journal could not be started"
+		risk.Do = "remove the cause that the daemon's log on " + primary + " gives, and run " + command + " on`; or " + accept
 	case OwnUsers:
 		risk.What += "its pod has hostUsers: false, which needs Linux 6.12 for that"
 		risk.Do = "upgrade the kernel of " + primary + "; or " + accept

@@ -193,12 +193,14 @@ func (s *Server) admit(ctx context.Context, pv *v1.PersistentVolume, r fileops.R
 		return nil
 	}
 	g, err := s.acquire(ctx, pv, s.openClaim)
-	var room int64
+	dir, room := g.dir, int64(0)
 	if err == nil && volume.Kind(pv) == volume.KindReplicated {
-		room, err = s.cfg.Room(volume.Name(pv), r.Size)
+		if dir, err = s.cfg.Copier.StoreDir(volume.Name(pv)); err == nil { // a journal's mount hides the quota
+			room, err = s.cfg.Room(volume.Name(pv), r.Size)
+		}
 	}
 	if err == nil {
-		err = fileops.Admit(g.dir, r, room)
+		err = fileops.Admit(dir, r, room)
 	}
 	return errors.Join(err, g.release())
 }

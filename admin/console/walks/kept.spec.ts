@@ -11,7 +11,7 @@ const patient = { timeout: 150_000 };
 // An hour passes between two copies, so what is written after the first one is on h3 alone.
 const hourly = `---
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: hourly}, provisioner: volumes.rookery.io,
-  volumeBindingMode: WaitForFirstConsumer, parameters: {kind: replicated, every: 1h}}
+  volumeBindingMode: WaitForFirstConsumer, parameters: {kind: replicated, every: 1h, synchronous: "false"}}
 `;
 
 const claim = (name: string) => `---

@@ -149,7 +149,7 @@ asEachRole((role) => {
     await user.getByLabel("Show namespace").selectOption(namespace);
     await user.goto("#/volumes");
     const row = user.getByRole("row", { name: /^data / });
-    await expect(row).toContainText(/of 32 MiB.*h\d.*h\d\d+ s old.*notes/, patient);
+    await expect(row).toContainText(/of 32 MiB.*h\d.*h\din sync.*notes/, patient);
     await accessible(user);
 
     await choose(user, "Actions for data", "Delete");
@@ -337,7 +337,7 @@ test("promotes the copy of a volume that waits", { tag: ["@fault", "@soak"] }, a
   await expect(admin.getByRole("alert").filter({ hasText: "its claim disables failover" })).toBeVisible(patient);
   await accessible(admin);
   await button(admin, "Promote a copy").click();
-  await expect(dialog(admin)).toContainText(/What was written later.*Turn h3 off first/);
+  await expect(dialog(admin)).toContainText(/with every write that was synced.*Turn h3 off first/);
   await confirmBy(admin, "data", "Promote");
   await expect(tasks(admin)).toContainText("failed over to the copy", patient);
   await expectNote(namespace, "monday");

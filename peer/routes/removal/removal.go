@@ -40,8 +40,8 @@ type Volume struct {
 	Copy *inventory.Copy // the copy that decides the fate; nil for NoCopy and Local
 }
 
-// AtRisk reports whether data may be left behind: no copy is in sync, or pods without a lease may still write.
-func (v Volume) AtRisk() bool { return v.Fate != FailsOver || v.Unfenced }
+// AtRisk reports whether data may be left behind: no copy has all that was promised, or pods without a lease may still write.
+func (v Volume) AtRisk() bool { return v.Fate != FailsOver || v.Unprotected || v.Unfenced }
 
 // Volumes returns those that are on a peer. It returns none for a peer that is alive, whose removal will be refused.
 func Volumes(ctx context.Context, client *adminapi.Client, peer string) ([]Volume, error) {

@@ -232,7 +232,7 @@ func (s Survey) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 			Pool: pv.Annotations[volume.InPoolAnnotation], Alias: aliases[r.Claim],
 			Synchronous: string(r.Synchronous),
 		}
-		v.Group, v.SynchronousWith = t.together(r.Name)
+		describeGroup(&v, r.Name, lifecycle.GroupOf(&t.View, r.Name))
 		if risk := risks[r.Name]; risk.Waits && t.folders[r.Claim].Moving {
 			v.Waits = "waits: its files are being moved into its folder"
 		} else if risk.Waits {
@@ -251,20 +251,19 @@ func (s Survey) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 	return out, nil
 }
 
-// together returns [inventory.Volume.Group] and [inventory.Volume.SynchronousWith].
-func (t *site) together(name string) (claims []string, with string) {
-	group := lifecycle.GroupOf(&t.View, name)
+// describeGroup sets what follows for a volume from the records of its group. name is that of its own record.
+func describeGroup(v *inventory.Volume, name string, group []lifecycle.Record) {
 	own := slices.IndexFunc(group, func(r lifecycle.Record) bool { return r.Name == name })
 	for i, other := range group {
+		v.Unprotected = v.Unprotected || other.Unprotected()
 		if i == own || other.Claim == "" {
 			continue
 		}
-		claims = append(claims, other.Claim)
-		if other.Synchrony.Stricter(group[own].Synchrony) && (with == "" || other.Synchrony == lifecycle.Strict) {
-			with = other.Shown()
+		v.Group = append(v.Group, other.Claim)
+		if other.Synchrony.Stricter(group[own].Synchrony) && (v.SynchronousWith == "" || other.Synchrony == lifecycle.Strict) {
+			v.SynchronousWith = other.Shown()
 		}
 	}
-	return claims, with
 }
 
 // recordedCopy is what a volume's record says of a peer's copy.

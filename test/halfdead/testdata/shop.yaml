@@ -13,12 +13,12 @@ spec:
   - metadata: {name: postgres}
     spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 400Mi}}}
   - metadata: {name: sqlite}
-    spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 200Mi}}}
+    spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 600Mi}}}
   template:
     metadata: {labels: {app: shop}}
     spec:
       securityContext: {runAsUser: 999, runAsGroup: 999}
-      volumes: [{name: receipts, hostPath: {path: RECEIPTS}}]
+      volumes: [{name: receipts, hostPath: {path: RECEIPTS}}, {name: root, hostPath: {path: ROOT}}]
       containers:
       - name: postgres
         image: localhost/shop:1

@@ -136,6 +136,8 @@ export interface Volume {
   used?: number;
   peer: string;
   synchronous?: "true" | "strict";
+  /** Why it is not synchronous although that is its default. `what` continues the volume's name. */
+  direct?: { what: string; do: string };
   copies?: Copy[];
   waits?: string;
   importing?: boolean;

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Writes the root file system of the month's one image as a tar file: Debian 13 with its WordPress, MariaDB, Mosquitto
-# and Syncthing, and conda-forge's Gitea. Nothing is installed or started on this machine.
+# Writes the root file system of the month's one image as a tar file: Debian 13 with its WordPress, MariaDB, Mosquitto,
+# Redis and Syncthing, and conda-forge's Gitea. Nothing is installed or started on this machine.
 set -euo pipefail
 archive=${1:?usage: $0 FILE.tar}
 scratch=$(mktemp -d)
@@ -12,7 +12,7 @@ Alias /wp-content /var/www/wp-content
 ErrorLog /dev/stderr
 END
 mmdebstrap --quiet --variant=essential \
-  --include=wordpress,apache2,libapache2-mod-php,mariadb-server-core,mariadb-client,mosquitto,syncthing,git \
+  --include=wordpress,apache2,libapache2-mod-php,mariadb-server-core,mariadb-client,mosquitto,syncthing,git,redis-server,curl \
   --dpkgopt=path-exclude=/usr/share/{doc,man,locale}/\* \
   --customize-hook="copy-in $scratch/conda/bin/gitea /usr/bin" \
   --customize-hook="upload $scratch/site.conf /etc/apache2/sites-available/000-default.conf" \

@@ -16,8 +16,7 @@ import (
 // ErrWaits says that a write to a folder would not return now: the folder is paused, or its volume is not mounted on it.
 var ErrWaits = errors.New("the write waits")
 
-// mountTable has the bind mounts of live folders. The programs of a simulated machine keep no file open, so a mount can
-// always be taken away.
+// mountTable has the bind mounts of live folders. A mount can be taken away unless [Machine.HoldFolders] says otherwise.
 type mountTable struct {
 	machine  *Machine
 	freezer  *freezer
@@ -25,6 +24,15 @@ type mountTable struct {
 
 	mu      sync.Mutex
 	anchors []*anchor
+	held    bool
+}
+
+// HoldFolders sets whether a program has a file open for writing in each live folder.
+func (m *Machine) HoldFolders(held bool) {
+	t := m.kernel.Load().mounts
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.held = held
 }
 
 type anchor struct {
@@ -120,13 +128,27 @@ func (m mountsOf) Show(handle *bindmount.Anchor, path, _ string) error {
 	return m.with(handle, func(a *anchor) error { a.path = path; return nil })
 }
 
-func (m mountsOf) Hide(handle *bindmount.Anchor) error   { return m.Show(handle, "", "") }
-func (m mountsOf) Recall(handle *bindmount.Anchor) error { return m.Hide(handle) }
-func (mountsOf) CheckUnused(*bindmount.Anchor) error     { return nil }
-func (mountsOf) Signal(int, unix.Signal) error           { return unix.ESRCH }
+func (m mountsOf) Hide(handle *bindmount.Anchor) error { return m.Show(handle, "", "") }
+func (mountsOf) Signal(int, unix.Signal) error         { return unix.ESRCH }
+
+func (m mountsOf) CheckUnused(*bindmount.Anchor) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.held {
+		return bindmount.InUse{{Name: "editor", PID: 2, Writes: true}}
+	}
+	return nil
+}
+
+func (m mountsOf) Recall(handle *bindmount.Anchor) error {
+	if err := m.CheckUnused(handle); err != nil {
+		return err
+	}
+	return m.Hide(handle)
+}
 
 func (m mountsOf) EndWrites(handle *bindmount.Anchor) (read bool, err error) {
-	return false, m.Hide(handle)
+	return false, m.Recall(handle)
 }
 
 func (m mountsOf) Remove(handle *bindmount.Anchor) error {

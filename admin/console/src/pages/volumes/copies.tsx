@@ -36,15 +36,17 @@ export function Copies({ volume }: { volume: Volume }) {
   );
 }
 
-function cost({ kind, peer, copies, maxLag, away, unfenced, synchronous }: Volume): string {
+function cost({ kind, peer, copies, maxLag, away, unfenced, synchronous, direct }: Volume): string {
   if (kind === "local") return `A local volume has no copies. While ${peer} is away, its pods wait.`;
   if (copies?.some((copy) => copy.synchronous && !copy.away)) {
     return `A failover loses nothing that was synced.${unfenced ? " The copy takes over only when it is promoted." : ""}`;
   }
+  if (direct) return `It ${direct.what}.`;
   if (synchronous === "strict") return "It is strictly synchronous, and acknowledges no write until a copy is in sync.";
   if (!copies?.length) return `There is no copy: that takes a second machine. If ${peer} is lost, so are the files.`;
   if (away) return `While ${peer} is away, a copy's age is that of the last change that it got. There may have been none since.`;
   if (copies.every((copy) => copy.away)) return `No copy can be reached: if ${peer} died now, its pods would wait.`;
+  if (synchronous) return `No copy is in sync: if ${peer} died now, its pods would wait.`;
   const bound = unfenced ? " It takes over only on a person's word."
     : maxLag ? ` One that is more than ${duration(maxLag / 1e9)} old takes over only on a person's word.` : "";
   return `The age of a copy is what would be lost if ${peer} died now.${bound}`;
