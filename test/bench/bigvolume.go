@@ -34,7 +34,7 @@ func (b *bench) measureBigVolume(ctx context.Context, name, annotations string) 
 	var costs [2][]figure
 	for i, dirs := range []int{max(b.bigMB/100, 1), max(b.bigMB/10, 1)} {
 		err := b.inLab(ctx, lab.Options{Peers: 3}, func(l *lab.Lab) (err error) {
-			if err := startMoved(ctx, l, dirs, annotations); err != nil {
+			if err := startMoved(ctx, l, dirs, synchrony(false)+annotations); err != nil { // it measures snapshots
 				return err
 			}
 			if costs[i], err = b.copyCosts(ctx, l, dirs); err != nil {

@@ -12,7 +12,8 @@ import (
 // localFolder makes $0/site/files a live folder whose volume is on this peer, and $0/site/plain a directory with the
 // same files.
 const localFolder = `mkdir -p $0/site/{files,plain/{1GB,20000-files}}; cd $0/site
-echo 'services: {app: {image: "localhost/busybox:1", command: sleep infinity, volumes: [./files:/files]}}' >compose.yaml
+echo 'x-rookery: {synchronous: false}
+services: {app: {image: "localhost/busybox:1", command: sleep infinity, volumes: [./files:/files]}}' >compose.yaml
 rookery compose up -d; mountpoint files
 head -c 1000000000 /dev/urandom >plain/1GB/f
 for d in plain/20000-files/{1..100}; do mkdir $d; head -c 800000 /dev/urandom | split -b 4000 - $d/; done

@@ -140,7 +140,8 @@ func ofSystem(path string) bool {
 
 // unmountable judges a path by the mounts in it, and by the one at point, which it is on.
 func unmountable(path, point string, mounts []*mountinfo.Info) (why string) {
-	local := []string{"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "overlay", "tmpfs", "xfs", "zfs", "fuse.rookery"}
+	local := []string{"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "overlay", "tmpfs", "xfs", "zfs",
+		"fuse.rookery", "fuse.rookery-journal"}
 	live := map[string]bool{} // a folder may have a bind mount on top
 	for _, m := range mounts {
 		live[m.Mountpoint] = live[m.Mountpoint] || strings.HasPrefix(m.Source, folder.SourcePrefix)

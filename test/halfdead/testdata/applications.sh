@@ -35,7 +35,7 @@ set_up_syncthing() {
   for side in 1 2; do
     cat >$top/$side/config.xml <<END
 <configuration version="37">
-<folder id="f" path="$top/$side/files" fsWatcherEnabled="true" fsWatcherDelayS="1" rescanIntervalS="60">$members</folder>
+<folder id="f" path="$top/$side/files" fsWatcherEnabled="true" fsWatcherDelayS="1" rescanIntervalS="20">$members</folder>
 $devices<gui enabled="false"/>
 <options><listenAddress>tcp://127.0.0.1:2200$side</listenAddress><reconnectionIntervalS>5</reconnectionIntervalS>
 <globalAnnounceEnabled>false</globalAnnounceEnabled><localAnnounceEnabled>false</localAnnounceEnabled><natEnabled>false</natEnabled>
@@ -50,6 +50,7 @@ set_up() {
   rm -rf $top
   mkdir -p $top/{redis,wp-content,gitea/custom/conf,{1,2}/files/.stfolder,mariadb}
   always serve_mariadb &
+  soon sql shutdown # InnoDB writes its first pages only then
   soon sql 'create database shop; create table shop.sales (id varchar(60) primary key); create database blog; create database gitea'
   wordpress 'require ABSPATH . "wp-admin/includes/upgrade.php"; wp_install("Shop", "ann", "ann@shop.test", false);' install
   cat >$top/gitea/custom/conf/app.ini <<END
@@ -127,9 +128,9 @@ audit_gitea() {
 }
 # The files have to reach the second Syncthing. One that it had lost would be deleted from the first.
 audit_syncthing() {
-  local end=$((SECONDS + 40)) last
-  last=$(tail -1 /receipts/syncthing)
-  until [ -e "$top/2/files/${last//\//-}" ]; do ((SECONDS < end)) && sleep 0.3 || return; done
+  local end=$((SECONDS + 60))
+  tr / - </receipts/syncthing | sort >/tmp/awaited
+  while ((SECONDS < end)) && [ "$(ls $top/2/files | comm -23 /tmp/awaited -)" ]; do sleep 0.3; done
   echo ok
   find $top/2/files -name 'h*' -exec cat {} +
 }
