@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +48,9 @@ func faults() map[string]func(*shop) {
 		"move-copy":           func(s *shop) { s.move(s.copy) },
 		"move-third":          func(s *shop) { s.move(s.third) },
 		"off-and-on":          func(s *shop) { s.become(""); s.reset() },
+		"row-copy-primary":    func(s *shop) { s.inARow(shared.Cut, shared.Heal, s.copy, s.primary) },
+		"row-primary-copy":    func(s *shop) { s.inARow(power, cureDisk, s.primary, s.copy) },
+		"row-full-primary":    func(s *shop) { s.inARow(full, cureDisk, s.copy, s.primary) },
 		"strict": func(s *shop) {
 			s.become(lifecycle.Strict)
 			s.do(power, s.copy)
@@ -57,9 +62,12 @@ func faults() map[string]func(*shop) {
 }
 
 // plan has each fault once, in a random order, before any comes again.
-func plan(random *rand.Rand, steps int) (names []string) {
-	for len(names) < steps {
-		round := slices.Sorted(maps.Keys(faults()))
+func plan(t *testing.T, random *rand.Rand, steps int) (names []string) {
+	for prefix := os.Getenv("ROOKERY_FAULTS"); len(names) < steps; {
+		round := slices.DeleteFunc(slices.Sorted(maps.Keys(faults())), func(name string) bool { return !strings.HasPrefix(name, prefix) })
+		if len(round) == 0 {
+			t.Fatalf("no fault begins with ROOKERY_FAULTS=%s", prefix)
+		}
 		random.Shuffle(len(round), func(i, j int) { round[i], round[j] = round[j], round[i] })
 		names = append(names, round...)
 	}
@@ -73,7 +81,7 @@ func TestSynchronousLosesNoCommit(t *testing.T) {
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
 	names, spread := []string{"restart-primary", "kill-journal", "cable-copy", "power-primary"}, 10
 	if !testing.Short() {
-		names, spread = plan(random, labtest.Number(t, "ROOKERY_STEPS", 100)), 100
+		names, spread = plan(t, random, labtest.Number(t, "ROOKERY_STEPS", 100)), 100
 	}
 	s := openShop(t)
 	for i, name := range names {
@@ -171,6 +179,16 @@ func (s *shop) loseBoth(first, second string) {
 		return err
 	})
 	s.sells(1, second)
+	s.do(cureDisk, second)
+}
+
+// inARow strikes one peer, and cuts the power of another as soon as commits go on without the first.
+func (s *shop) inARow(strike, cure verb, first, second string) {
+	s.do(strike, first)
+	s.sells(3, first)
+	s.must(shared.CutPower(s.t.Context(), second))
+	s.do(cure, first)
+	time.Sleep(20 * time.Second) // in which the volumes would fail over to the first, if it still counted as in sync
 	s.do(cureDisk, second)
 }
 
