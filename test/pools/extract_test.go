@@ -14,7 +14,7 @@ func TestFilesComeBackFromOneDisk(t *testing.T) {
 	s := site{labtest.Start(t, "onedisk", lab.Options{Peers: 2}), t}
 	s.sh("h1", `for d in $D ${D}2; do mkdir $d; truncate -s 8G $d.img; mkfs.ext4 -q -m0 $d.img; mount -o loop $d.img $d; done
 mkdir -p $D/app/photos ${D}2/films; cd $D/app; echo old >photos/old; echo old >${D}2/films/old
-echo "{services: {app: {image: 'localhost/busybox:1', command: [sleep, infinity], stop_grace_period: 0s,
+echo "{x-rookery: {synchronous: false}, services: {app: {image: 'localhost/busybox:1', command: [sleep, infinity], stop_grace_period: 0s,
   volumes: ['./photos:/photos', '${D}2/films:/films', 'db:/db']}}, volumes: {db: {}}}" >compose.yaml
 rookery compose up -d --folders=live`)
 	s.until("h1", `cd $D/app; rookery compose exec -T app sh -ec 'for d in photos films db; do echo copied-$d >/$d/copied; done; echo written'`, "written")

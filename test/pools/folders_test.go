@@ -32,7 +32,7 @@ for size in 1G 64M 1M; do while fallocate -l $size $D/filler.$((n += 1)) 2>/dev/
 	labtest.HasData(t, s.sh("h1", "rm $D/filler.*; rookery down --folders; du -m --apparent-size $D/app/photos/*"), "20\t", "old")
 
 	s.must(s.Start(t.Context(), "h1"))
-	s.until("h1", "findmnt -no FSTYPE $D/app/photos", "fuse.rookery-journal")
+	s.until("h1", "stat -fc %T $D/app/photos", "btrfs")
 	upload("second")
 	if out := s.sh("h1", "rookery down --yes; rookery reset --yes"); !strings.Contains(out, "/.rookery-volumes-") {
 		t.Errorf("reset does not name the pool that stays:\n%s", out)

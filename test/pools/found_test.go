@@ -38,7 +38,7 @@ func TestUpOffersTheDataOfALostInstallation(t *testing.T) {
 echo 'services: {app: {image: "localhost/busybox:1", command: ["true"], volumes: ["./x:/x"]}}' >compose.yaml; rookery compose create
 cd $D/album; echo '`+album+`' >compose.yaml; touch photos/old app.conf; rookery compose up -d
 rookery compose exec -T app sh -c 'echo photo >/photos/new; echo setting >/app.conf; echo row >/db/rows; echo thumb >/cache/thumb; sync'`)
-	s.until("h2", "cat $D/replicated/pool/pvc-*/2*/* | sort -u | xargs", "photo row setting thumb")
+	s.until("h2", "grep -rahoE '(photo|row|setting|thumb)$' $D/replicated/pool $D/replicated/journal | sort -u | xargs", "photo row setting thumb")
 	s.until("h1", "grep -c '\"namespace\": \"album\"' $D/.rookery-volumes-*/contents.json | awk '$1 >= 4 {print \"all\"}'", "all")
 	s.must(s.Crash(t.Context(), "h2"))
 

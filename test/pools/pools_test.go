@@ -70,7 +70,7 @@ func (s site) reads(name, text string) {
 // copied waits until a peer's second disk has a text in a snapshot or a journal, and its copy counts.
 func (s site) copied(host, claim, text string) {
 	s.t.Helper()
-	s.until(host, "grep -rahFos '"+text+"' $D/replicated/p*/$("+pv(claim, "name")+")/2*/file $D/replicated/journal || true", text)
+	s.until(host, "grep -rahFos '"+text+"' $D/replicated/p*/$("+pv(claim, "name")+")/2*/file $D/replicated/journal", text)
 	s.until("h3", note(claim, "state"), `"promotable":["`+host)
 }
 
@@ -229,7 +229,7 @@ func (s site) replace() {
 	s.sh("h2", "truncate -s 2G $D.new.img; mkfs.ext4 -q $D.new.img; mkdir $D.new; mount -o loop $D.new.img $D.new")
 	s.sh("h2", "rookery pools add new h2 $D.new; rookery pools remove big h2 --to new; rookery pools rename new h2 big; umount $D")
 	s.write("photos", "fifth")
-	s.until("h2", "cat $D.new/replicated/pool/$("+pv("photos", "name")+")/2*/file", "fifth")
+	s.until("h2", "grep -rahos fifth $D.new/replicated/pool $D.new/replicated/journal", "fifth")
 	s.write("photos", "fourth")
 }
 

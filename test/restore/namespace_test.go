@@ -82,7 +82,7 @@ spec:
         readinessProbe: {exec: {command: [ls, /data/done]}, periodSeconds: 1}
         volumeMounts: [{name: data, mountPath: /data}]
   volumeClaimTemplates:
-  - metadata: {name: data}
+  - metadata: {name: data, annotations: {rookery.io/synchronous: "false"}} # for the reflinks
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 100Mi}}}
 ---
 apiVersion: v1

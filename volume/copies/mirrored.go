@@ -106,7 +106,8 @@ func (m *mirrored) describe(v *lifecycle.View) {
 	}
 }
 
-// trim tells the store of this peer's heads.
+// trim tells the store of this peer's heads. A replica that is kept data keeps its journal, which is replayed if it becomes
+// a volume again.
 func (m *mirrored) trim() {
 	if m.store.Unused() {
 		return
@@ -116,11 +117,10 @@ func (m *mirrored) trim() {
 	m.inspect(func(v *lifecycle.View) {
 		heads, synced = headsOf(v), v.Synced
 		for _, r := range v.Records {
-			_, has := heads[r.Name]
-			needed[r.Name] = !r.Ending && (has || r.Primary() == v.Self || slices.Contains(r.Copies, v.Self))
+			needed[r.Name] = !r.Ending && (r.Primary() == v.Self || slices.Contains(r.Copies, v.Self))
 		}
 	})
-	m.store.Trim(heads, func(name string) bool { return synced && !needed[name] })
+	m.store.Trim(heads, func(name string) bool { _, has := heads[name]; return synced && !has && !needed[name] })
 	select {
 	case m.trimmed <- struct{}{}:
 	default:

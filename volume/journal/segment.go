@@ -105,13 +105,13 @@ func (s *segment) ahead(heads Heads) bool {
 }
 
 // following are the segments with the changes of a volume since its head, in their order. Of several that begin with
-// that head the last one counts: the volume was the same at each.
+// that head the last one counts: the volume was the same at each. A head that was found without its ledger has no epoch.
 func following(all []*segment, heads Heads, name string) (chain []*segment) {
 	head, has := heads[name]
 	for _, s := range all {
 		switch mark, marked := s.Heads[name]; {
 		case !has || !marked: // numbers are unique only within a volume, since its pool may have been away
-		case mark == head && !s.ahead(heads):
+		case (mark == head || head == lifecycle.Position{Snapshot: mark.Snapshot}) && !s.ahead(heads):
 			chain = []*segment{s}
 		case slices.ContainsFunc(chain, func(c *segment) bool { return c.number == s.Previous }):
 			chain = append(chain, s)

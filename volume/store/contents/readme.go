@@ -49,6 +49,7 @@ Without it, become root, go to this directory, and follow the steps. Do not chan
 	copyFiles = `
 * Copy what you need. A primary has the files that the application wrote on this peer. The others are snapshots,
   named by their time in UTC, and the command takes the newest. Another disk may have newer data.
+  Only Rookery's program adds to a snapshot the writes in replicated/journal, which can be those of five minutes.
 `
 	releases = `
 * A directory %s/*.withdrawn is NOT IN THIS LIST, and has a part of a folder that was being released.
