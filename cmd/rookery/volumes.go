@@ -22,9 +22,9 @@ import (
 func volumesCommand() *cobra.Command {
 	c := &cobra.Command{Use: "volumes", Aliases: []string{"volume"}, Short: "List persistent volumes, where they are, and how old their copies are",
 		Args: cobra.NoArgs,
-		Long: `Lists persistent volumes with the peer that has their files, and those that have copies. The age of a
-copy is what would be lost if that peer died now. A copy that is outdated is not promoted by itself.
-A copy of a synchronous volume that is "in sync" has every write that was synced.
+		Long: `Lists persistent volumes with the peer that has their files, and those that have copies. A copy that
+is "in sync" has every write that was synced. A copy with an age lacks the later writes. It takes over
+automatically only if the volume's synchrony is turned off, and the copy is not outdated.
 Data of deleted claims, and data that a volume went on without, is listed below them.
 ` + claimNames,
 		Example: `  rookery volumes
@@ -131,6 +131,8 @@ func printVolumes(out io.Writer, all []inventory.Volume, services map[string]str
 		kind := v.Kind
 		if v.Synchronous != "" {
 			kind = synchronyName(v)
+		} else if v.Direct != nil {
+			kind = "not synchronous"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", shownClaim(v.Claim, v.Alias)+services[v.Claim], v.Name, kind,
 			volumeSize(v), peer, orDash(strings.Join(copies, ", ")))

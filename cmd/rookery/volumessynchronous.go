@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -32,7 +33,7 @@ func volumesSynchronousCommand() *cobra.Command {
 	var timeout time.Duration
 	var group bool
 	modes := map[string]lifecycle.Synchrony{"on": lifecycle.Synchronous, "strict": lifecycle.Strict, "off": ""}
-	c := &cobra.Command{Use: "synchronous [NAMESPACE/]CLAIM [on|strict|off]", Args: cobra.RangeArgs(1, 2),
+	c := &cobra.Command{Use: "synchronous [NAMESPACE/]CLAIM [on|strict|off|default]", Args: cobra.RangeArgs(1, 2),
 		Short: "Show or change whether a volume's failover keeps every synced write",
 		Long: `The copy of a synchronous volume has each write before fsync returns. That is the
 default. If the copy's peer fails, "on" goes on without it after a few seconds, and
@@ -41,24 +42,26 @@ writes. Among volumes that are used together, the strictest mode holds for all.
 
 Turning it on restarts the containers that use these volumes without a journal. The
 command waits until the change is in force and a copy is in sync. From "strict" to
-"on" it waits for no copy. Without a mode it shows the state.
+"on" it waits for no copy. "default" removes the claim's own mode. Without a mode the
+command shows the state.
 ` + claimNames,
 		Example: `  rookery volumes synchronous shop/data on
   rookery volumes synchronous ./data off --group
   rookery volumes synchronous data -n shop`}
 	c.ValidArgsFunction = func(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if len(args) == 1 {
-			return []cobra.Completion{"on", "strict", "off"}, cobra.ShellCompDirectiveNoFileComp
+			return []cobra.Completion{"on", "strict", "off", "default"}, cobra.ShellCompDirectiveNoFileComp
 		}
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		wanted, known := modes[args[len(args)-1]]
-		if len(args) == 2 && !known {
-			return fmt.Errorf("%q is not a mode: write on, strict or off", args[1])
+		resets := len(args) == 2 && args[1] == "default"
+		if len(args) == 2 && !known && !resets {
+			return fmt.Errorf("%q is not a mode: write on, strict, off or default", args[1])
 		}
 		if group && len(args) == 1 {
-			return errors.New("--group needs a mode: write on, strict or off")
+			return errors.New("--group needs a mode: write on, strict, off or default")
 		}
 		s := synchronySwitch{out: c.OutOrStdout(), status: askStatus, group: group}
 		s.list = func(ctx context.Context, namespace string) (all []inventory.Volume, err error) {
@@ -71,7 +74,9 @@ command waits until the change is in force and a copy is in sync. From "strict" 
 			return err
 		}
 		v, err := s.find(c.Context())
-		if err == nil && len(args) == 2 {
+		if err == nil && resets {
+			return s.reset(c.Context(), v)
+		} else if err == nil && len(args) == 2 {
 			v, err = s.set(c.Context(), v, wanted, timeout)
 		}
 		if err == nil {
@@ -124,14 +129,12 @@ func (s synchronySwitch) set(ctx context.Context, v inventory.Volume, wanted lif
 		return v, fmt.Errorf("%s has no peer for a copy, and strict acknowledges no write without one: add a peer, or write on",
 			v.Shown())
 	}
-	claims := []string{s.namespace + "/" + s.claim}
-	if s.group {
-		claims = append(claims, v.Group...)
+	if wanted != "" && v.NeedsDirect {
+		return v, fmt.Errorf("%s %s. Nothing is changed, because its pods would not start again. What to do: %s",
+			v.Shown(), v.Direct.What, v.Direct.Do)
 	}
-	for _, claim := range claims {
-		if err := s.annotate(ctx, claim, wanted); err != nil {
-			return v, err
-		}
+	if err := s.annotateAll(ctx, v, cmp.Or(string(wanted), "false")); err != nil {
+		return v, err
 	}
 	if wanted != "" && v.Synchronous == "" {
 		fmt.Fprintf(s.out, "The containers that have %s, or a volume that is used with it, are restarted.\n", v.Shown())
@@ -173,15 +176,41 @@ func (s synchronySwitch) sayFolders(ctx context.Context, peer string, said map[s
 	}
 }
 
-// annotate sets the annotation of a claim, which is given as NAMESPACE/NAME.
-func (s synchronySwitch) annotate(ctx context.Context, claim string, wanted lifecycle.Synchrony) error {
+// reset leaves the volume's mode to its class and the default.
+func (s synchronySwitch) reset(ctx context.Context, v inventory.Volume) error {
+	if err := s.annotateAll(ctx, v, ""); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(s.out, "%s has no mode of its own now.\n", v.Shown())
+	return err
+}
+
+// annotateAll annotates the volume's claim, and with --group those of its group.
+func (s synchronySwitch) annotateAll(ctx context.Context, v inventory.Volume, value string) error {
+	claims := []string{s.namespace + "/" + s.claim}
+	if s.group {
+		claims = append(claims, v.Group...)
+	}
+	for _, claim := range claims {
+		if err := s.annotate(ctx, claim, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// annotate sets the annotation of a claim, which is given as NAMESPACE/NAME. An empty value removes it.
+func (s synchronySwitch) annotate(ctx context.Context, claim, value string) error {
 	namespace, name, _ := strings.Cut(claim, "/")
-	claims, value := s.api.CoreV1().PersistentVolumeClaims(namespace), cmp.Or(string(wanted), "false")
+	claims, literal := s.api.CoreV1().PersistentVolumeClaims(namespace), "null"
+	if value != "" {
+		literal = strconv.Quote(value)
+	}
 	before, err := claims.Get(ctx, name, metav1.GetOptions{})
 	if err != nil || before.Annotations[volume.SynchronousAnnotation] == value {
 		return err
 	}
-	patch := fmt.Appendf(nil, `{"metadata": {"annotations": {%q: %q}}}`, volume.SynchronousAnnotation, value)
+	patch := fmt.Appendf(nil, `{"metadata": {"annotations": {%q: %s}}}`, volume.SynchronousAnnotation, literal)
 	if _, err = claims.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{}); err == nil && declaresSynchrony(before) {
 		fmt.Fprintf(s.out, "The Compose file or manifest of %s says otherwise. Change that too, or it is set back when that is applied.\n",
 			alias.Called(before))

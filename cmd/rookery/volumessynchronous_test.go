@@ -33,7 +33,8 @@ func volumeThatIs(words string) inventory.Volume {
 			v.Kind = word
 		case "grouped":
 			v.SynchronousWith, v.Group = "shop/log", []string{"shop/log"}
-		case "direct":
+		case "direct", "unable":
+			v.NeedsDirect = word == "unable"
 			v.Direct = &inventory.Obstacle{What: "would wait", Do: "restart it"}
 		case "stuck":
 			v.Uncopyable = &inventory.Obstacle{What: "is too large"}
@@ -62,6 +63,7 @@ func TestSwitchSynchrony(t *testing.T) {
 		"a strict group":    {"true", "strict mirror grouped", "true", "is strictly synchronous, as shop/log is"},
 		"not in force":      {"true", "copy", "true", "is still asynchronous. The request stands"},
 		"no copy":           {"true", "copy, true copy stuck, true mirror", "true", "no copy is in sync yet. The request stands"},
+		"no FUSE":           {"true", "copy unable", "", "its pods would not start again"},
 		"local":             {"true", "local", "", "claim shop/data is not replicated"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -100,6 +102,18 @@ func TestSwitchSynchrony(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestResetSynchrony(t *testing.T) {
+	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "shop", Name: "data", Annotations: map[string]string{volume.SynchronousAnnotation: "true"},
+	}}
+	s := synchronySwitch{api: fake.NewSimpleClientset(claim), namespace: "shop", claim: "data", out: new(strings.Builder)}
+	err := s.reset(t.Context(), volumeThatIs("true mirror"))
+	claim, _ = s.api.CoreV1().PersistentVolumeClaims("shop").Get(t.Context(), "data", metav1.GetOptions{})
+	if err != nil || len(claim.Annotations) > 0 {
+		t.Errorf("%v; the annotations are %v", err, claim.Annotations)
 	}
 }
 

@@ -76,3 +76,15 @@ func TestAnOpenFileInAFolderKeepsNoPodFromStarting(t *testing.T) {
 		s.AwaitProtected()
 	})
 }
+
+func TestAPodStartsWithoutAJournalThatFails(t *testing.T) {
+	Run(t, 3, func(s *Site) {
+		for _, p := range s.Peers {
+			p.machine.RefuseJournals()
+		}
+		s.Must(s.Peers[0].Apply(notes, Service(notes, 1)))
+		primary := s.AwaitWrite(notes, 30*time.Second)
+		time.Sleep(2 * time.Minute)
+		primary.awaitProblem("its journal could not be started")
+	})
+}

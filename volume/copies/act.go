@@ -191,6 +191,9 @@ const firstRetry = 100 * time.Millisecond
 // ended notes how an action went. Called with mu.
 func (c *Copier) ended(a lifecycle.Action, err error) {
 	t := taskOf(a)
+	if a.Kind == lifecycle.Serve {
+		c.state.memory.Served(a, err != nil, c.now())
+	}
 	if err == nil {
 		delete(c.work.failures, t)
 		return
@@ -207,19 +210,11 @@ func (c *Copier) ended(a lifecycle.Action, err error) {
 	if f.count++; f.count == persistent || f.count > persistent && f.err.Error() != err.Error() {
 		c.cfg.Log.Warn("a volume is not as wanted, trying again", "action", a.Kind, "volumes", a.Volumes, "peer", a.Peer, "err", err)
 	}
-	if a.Kind == lifecycle.Serve && f.count >= hopeless {
-		for _, name := range a.Volumes {
-			c.state.memory.Of(name).Unservable = c.now()
-		}
-	}
 	f.err, f.until = err, c.now()+pause
 }
 
 // persistent is after how many failures in a row somebody is told.
 const persistent = 3
-
-// hopeless is after how many failures of a journal to start, which take about 6 s, pods may go on without it.
-const hopeless = 7
 
 // failing is why actions on a volume's data or record keep failing; nil: they do not. Called with mu.
 func (c *Copier) failing(name string) error {

@@ -39,6 +39,8 @@ type Volume struct {
 	Uncopyable *Obstacle `json:"uncopyable,omitempty"`
 	// Direct is why it is not synchronous although that is its default, and so would wait for its peer; nil: no reason is known.
 	Direct *Obstacle `json:"direct,omitempty"`
+	// NeedsDirect reports that its pods could not start with a journal on its peer.
+	NeedsDirect bool `json:"needsDirect,omitempty"`
 	// Unprotected reports that its group asks to be synchronous and is not, so that no copy takes over automatically.
 	Unprotected bool `json:"unprotected,omitempty"`
 	// Unfenced: its pods hold no lease, and run on when its peer is cut off.

@@ -68,7 +68,7 @@ func TestAGroupThatIsNotSynchronousYetWaitsForItsPrimary(t *testing.T) {
 	v := pair("")
 	byDefault(v)
 	health := map[string]Health{"data": {Direct: InUse}, "log": {Direct: InUse}}
-	if risks := Risks(v, health); len(risks) != 2 || !risks[0].Alone || !risks[0].Direct {
+	if risks := Risks(v, health); len(risks) != 2 || !risks[0].Alone || risks[0].Direct != InUse {
 		t.Errorf("beforehand, the risks are %+v", risks)
 	}
 	v.Peers["h1"], v.Fenced = Peer{Dead: true}, map[string]bool{"h1": true}

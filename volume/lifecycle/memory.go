@@ -35,8 +35,9 @@ type Memory struct {
 	// Shortfall is that of the last heads that this peer was offered.
 	Shortfall Shortfall
 
-	// Unservable is when [Serve] was last given up.
-	Unservable time.Duration
+	// Unservable is when [Serve] was last given up, and serveFailures how often it has failed in a row.
+	Unservable    time.Duration
+	serveFailures int
 
 	Asker string        // a peer whose pod waits for the volume
 	Asked time.Duration // when it last said so
@@ -171,6 +172,22 @@ func (m Memories) Failed(a Action, now time.Duration) {
 		}
 		ack.Failed = now
 		m.Of(name).Acks[a.Peer] = ack
+	}
+}
+
+// hopeless is the number of failures of [Serve] after which pods may go on without a journal. It takes a pod's third
+// attempt to start.
+const hopeless = 7
+
+// Served notes the result of a [Serve].
+func (m Memories) Served(a Action, failed bool, now time.Duration) {
+	for _, name := range a.Volumes {
+		mem := m.Of(name)
+		if mem.serveFailures++; !failed {
+			mem.serveFailures, mem.Unservable = 0, 0
+		} else if mem.serveFailures >= hopeless {
+			mem.Unservable = now
+		}
 	}
 }
 

@@ -33,7 +33,8 @@ type Risk struct {
 	Alone     bool // no second peer that lives has it in sync
 	FailsOver bool // a copy is about to take over by itself
 	Stuck     bool // it is Alone, and no peer that is ready could take a copy
-	Direct    bool // it is not synchronous, and stays so until a person acts or its pods start again
+	// Direct is why it is not synchronous, if it stays so until a person acts or its pods stop.
+	Direct Direct
 	// Left is how long a volume that Waits does so at most, after an outage of the site; 0: there is no limit.
 	Left time.Duration
 }

@@ -40,7 +40,7 @@ func (p *planner) unsynchronous(g group, risk Risk, direct Direct) Risk {
 func directRisk(g group, why Direct) Risk {
 	primary, command := g[0].Primary(), "`rookery volumes synchronous "+g[0].Shown()
 	accept := command + " off --group` lets it fail over without its last writes"
-	risk := Risk{What: "is not synchronous, so it would wait for " + primary + " instead of failing over: ", Alone: true, Direct: true}
+	risk := Risk{What: "is not synchronous, so it would wait for " + primary + " instead of failing over: ", Alone: true, Direct: why}
 	switch why {
 	case NoFUSE:
 		risk.What += primary + " has no /dev/fuse"
@@ -52,7 +52,7 @@ func directRisk(g group, why Direct) Risk {
 		risk.What += "its pod has hostUsers: false, which needs Linux 6.12 for that"
 		risk.Do = "upgrade the kernel of " + primary + "; or " + accept
 	case InUse:
-		risk.What += "it becomes so when its pods next start"
+		risk.What += "it becomes so once all its pods have stopped together"
 		risk.Do = command + " on` restarts them now; or " + accept
 	default:
 		return Risk{What: "is not synchronous yet, so it would wait for " + primary + " instead of failing over", Alone: true,

@@ -239,8 +239,9 @@ func (s Survey) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 			v.Waits = risk.What
 		} else if risk.Stuck {
 			v.Uncopyable = &inventory.Obstacle{What: risk.What, Do: risk.Do}
-		} else if risk.Direct {
+		} else if risk.Direct != "" {
 			v.Direct = &inventory.Obstacle{What: risk.What, Do: risk.Do}
+			v.NeedsDirect = risk.Direct == lifecycle.NoFUSE || risk.Direct == lifecycle.OwnUsers
 		}
 		v.Transfers = transfers(primary.Sending[r.Name], v.Used)
 		out = append(out, v)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -34,6 +35,7 @@ type journalProcess struct {
 // journalSocket is where the journal process of a boot is reached.
 type journalSocket struct {
 	machine *Machine
+	refused atomic.Bool // no process starts
 
 	mu   sync.Mutex
 	last *journalProcess // nil: none was started
@@ -87,6 +89,9 @@ func (p *journalProcess) mount(v *journalgate.Volume, at string) (func() error, 
 	return func() error { p.volumes.Delete(at); return os.Remove(at) }, nil
 }
 
+// RefuseJournals keeps the journal process from starting until the next boot.
+func (m *Machine) RefuseJournals() { m.kernel.Load().journals.refused.Store(true) }
+
 // gateOf implements [relay.Gate].
 type gateOf struct {
 	socket *journalSocket
@@ -99,6 +104,9 @@ func (gateOf) Available() bool { return true }
 
 func (g gateOf) Dial(start bool) (net.Conn, error) {
 	return call(g.daemon, func() (net.Conn, error) {
+		if start && g.socket.refused.Load() {
+			return nil, os.ErrPermission
+		}
 		p := g.socket.process(start)
 		if p == nil {
 			return nil, journalgate.ErrNotRunning

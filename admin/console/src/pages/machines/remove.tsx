@@ -33,7 +33,8 @@ function stateOf({ fate, copy, atRisk, warning }: Fate): State {
   const files = "its files stay on that machine's disk", where = copy?.peer ?? "";
   const age = duration((peerTime() - Date.parse(copy?.at ?? "")) / 1000);
   const [text, detail] = ({
-    failsOver: ["Fails over", `It fails over to its copy on ${where}, which is ${copy?.synchronous ? "synchronous" : `${age} old`}.`],
+    failsOver: ["Fails over", `It fails over to its copy on ${where}, which is ${copy?.synchronous ? "synchronous" : `${age} old`}.`
+      + (copy?.synchronous ? "" : " Later writes are lost.")],
     outdated: ["Waits",
       `Its copy on ${where} is outdated (${age} old). Promote that to fail over without the later writes.`],
     unknown: ["Waits", `Nothing is known of its copy on ${where} (${copy?.unknown ?? ""}); ${files}.`],
