@@ -171,11 +171,10 @@ func TestKeeperHoldsItsOwn(t *testing.T) {
 		t.Errorf("a stream of an unknown kind was not closed: %v", err)
 	}
 	var all []net.Conn
-	for range maxStreams + 8 {
-		all = append(all, open("p"))
-	}
 	refused := 0
-	for _, s := range all {
+	for range maxStreams + 8 { // one by one, because streams that wait to be accepted count too
+		s := open("p")
+		all = append(all, s)
 		if _, err := s.Read(make([]byte, 1)); errors.Is(err, io.EOF) {
 			refused++
 		} else if err != nil {

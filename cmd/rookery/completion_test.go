@@ -18,7 +18,7 @@ func TestCompletion(t *testing.T) {
 		{"-n shop get", []string{"get"}},
 		{"peers r", []string{"remove"}},
 		{"-n shop roll", []string{"rollout"}},
-		{"volumes synchronous data o", []string{"on", "strict", "off"}}, // the shell picks
+		{"volumes synchronous data o", []string{"on", "strict", "off", "default"}}, // the shell picks
 		{"completion z", []string{"zsh"}},
 	} {
 		root := rootCommand()
