@@ -41,8 +41,12 @@ func (p *Peer) CheckStatus() {
 
 // wrongSince says what has been wrong all the time since a moment; "": nothing.
 func (s *Site) wrongSince(since time.Time) string {
+	// A cut link can be noticed only while the peers at both its ends run.
+	returned := len(s.faults.where(func(f fault) bool { return f.end.After(since) })) > 0
 	for _, f := range s.faults.where(func(f fault) bool { return f.lasts() && f.began.Before(since) && f.kind != slow && f.kind != noPool }) {
-		return fmt.Sprintf("with %s, %s since %s", f.machine, f.kind, s.clock(f.began))
+		if f.kind != unlinked || !returned {
+			return fmt.Sprintf("with %s, %s since %s", f.machine, f.kind, s.clock(f.began))
+		}
 	}
 	if len(s.faults.where(func(f fault) bool { return f.during(since, time.Now()) })) > 0 {
 		return "" // what follows from it may still be hidden
