@@ -30,8 +30,9 @@ func ParseSynchrony(text string) (lifecycle.Synchrony, error) {
 	return "", fmt.Errorf("write %s, %s or false", lifecycle.Synchronous, lifecycle.Strict)
 }
 
-// readSynchrony sets what a claim or the class of its volume asks for. Without a setting, a volume that is to have a copy
-// is synchronous. A volume keeps what it has while its claim is gone, or says something that is not understood.
+// readSynchrony sets r.Synchrony from the claim's annotation, or else from the class's parameter. If neither is set, a
+// volume with copies is synchronous by default. If the claim is gone or its value is invalid, a volume that is recorded as
+// synchronous stays so.
 func readSynchrony(r *lifecycle.Record, pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) {
 	if Kind(pv) != KindReplicated {
 		return

@@ -21,7 +21,7 @@ func (w *Walk) RunSynchronous(s *Site, steps int) {
 	w.Run(s, steps)
 }
 
-// chooseClass leaves the claims of most walks with the default.
+// chooseClass picks the StorageClass of the walk's claims at random. Five of eight walks use the default class.
 func (w *Walk) chooseClass() {
 	switch w.rand.IntN(8) {
 	case 0, 1:

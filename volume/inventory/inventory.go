@@ -37,7 +37,8 @@ type Volume struct {
 	Waits string `json:"waits,omitempty"`
 	// Uncopyable is why it has no copy in sync, and gets none by waiting; nil: it has one, or may get one.
 	Uncopyable *Obstacle `json:"uncopyable,omitempty"`
-	// Direct is why it is not synchronous although that is its default, and so would wait for its peer; nil: no reason is known.
+	// Direct explains why a volume that should be synchronous by default is used without a journal, or is nil. Such a
+	// volume does not fail over automatically.
 	Direct *Obstacle `json:"direct,omitempty"`
 	// NeedsDirect reports that its pods could not start with a journal on its peer.
 	NeedsDirect bool `json:"needsDirect,omitempty"`

@@ -57,7 +57,8 @@ func (p *planner) obstacle(g group) Direct {
 	return ""
 }
 
-// hasJournaledPod reports whether a pod may have a volume of a group through its journal.
+// hasJournaledPod reports whether a running pod uses a journal mount of the group. While the running pods are not known,
+// any such mount counts as used.
 func (p *planner) hasJournaledPod(g group) bool {
 	served := g.only(p.served)
 	return len(served) > 0 && (p.PodsUnknown || slices.ContainsFunc(p.Pods, func(pod Pod) bool {

@@ -19,8 +19,9 @@ func (p *planner) quiet(g group) bool {
 	})
 }
 
-// Confirmed advances [Ack.At] to the time up to which each mirror has confirmed the journal. It skips a mirror that lacks the
-// latest snapshot, and a volume whose snapshot is overdue, because only snapshots keep a journal from growing without bound.
+// Confirmed records in [Ack.At] how recent each mirror's data is, counting the journal that the mirror has confirmed.
+// The journal does not count if the mirror lacks the latest snapshot, or if the volume's next snapshot is overdue.
+// Such a mirror eventually falls out of sync, which keeps its journal from growing without bound.
 func (m Memories) Confirmed(journals map[string]Journal, now time.Duration) {
 	for name, journal := range journals {
 		mem := m.get(name)

@@ -39,7 +39,7 @@ type View struct {
 	Journals map[string]Journal
 	// Exposed are the volumes whose files programs of the machine can open directly, in a live folder.
 	Exposed []string
-	// Occupied are those of Exposed whose folder could not be cleared, because a program has a file open.
+	// Occupied lists the volumes in Exposed whose live folder could not be unmounted because a program has a file open in it.
 	Occupied []string
 	// NoFUSE reports that this machine cannot serve a journal.
 	NoFUSE bool
@@ -177,4 +177,16 @@ func (p *planner) record(name string) *Record {
 // GroupOf are the records of a volume and of those that are used together with it, as they hold; none: there is no such volume.
 func GroupOf(v *View, name string) []Record {
 	return each(newPlanner(v).groupOf(name), func(r *Record) Record { return *r })
+}
+
+// Groups returns [GroupOf] for all volumes by name, and computes the groups only once. The members of a group share one slice.
+func Groups(v *View) map[string][]Record {
+	all := map[string][]Record{}
+	for _, g := range newPlanner(v).groups() {
+		records := each(g, func(r *Record) Record { return *r })
+		for _, r := range g {
+			all[r.Name] = records
+		}
+	}
+	return all
 }

@@ -221,7 +221,7 @@ func (s Survey) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 			return nil, err
 		}
 	}
-	out, risks, aliases := []inventory.Volume{}, t.risks(), s.Aliases()
+	out, risks, aliases, groups := []inventory.Volume{}, t.risks(), s.Aliases(), lifecycle.Groups(&t.View)
 	for _, pv := range t.volumes {
 		r := volume.RecordOf(pv, nil)
 		primary := t.inventories[r.Primary()]
@@ -232,7 +232,7 @@ func (s Survey) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 			Pool: pv.Annotations[volume.InPoolAnnotation], Alias: aliases[r.Claim],
 			Synchronous: string(r.Synchronous),
 		}
-		describeGroup(&v, r.Name, lifecycle.GroupOf(&t.View, r.Name))
+		describeGroup(&v, r.Name, groups[r.Name])
 		if risk := risks[r.Name]; risk.Waits && t.folders[r.Claim].Moving {
 			v.Waits = "waits: its files are being moved into its folder"
 		} else if risk.Waits {

@@ -41,7 +41,7 @@ function cost({ kind, peer, copies, maxLag, away, unfenced, synchronous, direct 
   if (copies?.some((copy) => copy.synchronous && !copy.away)) {
     return `A failover loses nothing that was synced.${unfenced ? " The copy takes over only when it is promoted." : ""}`;
   }
-  if (direct) return `It ${direct.what}.`;
+  if (direct) return `It ${direct.what}. What to do: ${direct.do}.`;
   if (synchronous === "strict") return "It is strictly synchronous, and acknowledges no write until a copy is in sync.";
   if (!copies?.length) return `There is no copy: that takes a second machine. If ${peer} is lost, so are the files.`;
   if (away) return `While ${peer} is away, a copy's age is that of the last change that it got. There may have been none since.`;
