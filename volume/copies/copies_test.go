@@ -77,12 +77,13 @@ func TestLife(t *testing.T) {
 		t.Errorf("it is kept as %+v", kept)
 	}
 	s.finds("b", "data", "four")
-	dir, intact, err := s.peer("b").KeptFiles(name)
+	dir, err := s.peer("b").KeptFiles(t.Context(), name)
 	s.must(err)
-	if text, err := os.ReadFile(filepath.Join(dir, "file")); string(text) != "lost" || intact() != nil {
-		t.Errorf("its file has %q: %v, %v", text, err, intact())
+	if text, err := os.ReadFile(filepath.Join(dir.Path, "file")); string(text) != "lost" || dir.Intact() != nil {
+		t.Errorf("its file has %q: %v, %v", text, err, dir.Intact())
 	}
-	if _, _, err := s.peer("b").KeptFiles("data"); err == nil {
+	s.must(dir.Close())
+	if _, err := s.peer("b").KeptFiles(t.Context(), "data"); err == nil {
 		t.Error("a volume is read as kept data")
 	}
 

@@ -93,21 +93,28 @@ func headsOf(v *lifecycle.View) journal.Heads {
 	return heads
 }
 
-// describe sets [lifecycle.Local.Changes] of the volumes that this peer is to go on with.
+// describe sets [lifecycle.Local.Changes] of the volumes that this peer is to go on with, and of kept data.
 func (m *mirrored) describe(v *lifecycle.View) {
 	heads := sync.OnceValue(func() journal.Heads { return headsOf(v) })
+	has := func(name string) bool { return !m.store.Unused() && m.store.Has(heads(), name) }
+	for name, l := range v.Local {
+		if l.Kept != nil && !l.Writable {
+			l.Changes = has(name)
+			v.Local[name] = l
+		}
+	}
 	for i := range v.Records {
 		r := &v.Records[i]
-		if l, has := v.Local[r.Name]; has && r.Primary() == v.Self && !l.Writable {
+		if l, exists := v.Local[r.Name]; exists && r.Primary() == v.Self && !l.Writable {
 			// A directory that cannot be read may have some: the replay says so.
-			l.Changes = r.Synchronous != "" && !m.dirs.read(m.store, r.Name) || !m.store.Unused() && m.store.Has(heads(), r.Name)
+			l.Changes = r.Synchronous != "" && !m.dirs.read(m.store, r.Name) || has(r.Name)
 			v.Local[r.Name] = l
 		}
 	}
 }
 
-// trim tells the store of this peer's heads. A replica that is kept data keeps its journal, which is replayed if it becomes
-// a volume again.
+// trim tells the store of this peer's heads. A replica that is kept data keeps its journal, which is replayed for each read
+// or restore.
 func (m *mirrored) trim() {
 	if m.store.Unused() {
 		return

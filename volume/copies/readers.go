@@ -12,6 +12,9 @@ import (
 // clone is a volume that has one snapshot of another, for a reader.
 type clone struct{ name, snapshot string }
 
+// readerName returns a new name for a volume that exists only while somebody reads it.
+func readerName() string { return readPrefix + strings.ToLower(rand.Text()) }
+
 // cloneForReader adds a clone of a volume as it is now to have. With group, it also adds clones of the same moment for
 // the other volumes of its consistency group.
 func (c *Copier) cloneForReader(ctx context.Context, name string, group bool, have map[string]clone) error {
@@ -39,7 +42,7 @@ func (c *Copier) cloneForReader(ctx context.Context, name string, group bool, ha
 			return err
 		}
 		for i, name := range names {
-			one := clone{readPrefix + strings.ToLower(rand.Text()), ids[i]}
+			one := clone{readerName(), ids[i]}
 			if err := d.Store.Clone(ctx, one.name, name, one.snapshot); err != nil {
 				return errors.Join(err, d.Store.Remove(context.WithoutCancel(ctx), one.name))
 			}

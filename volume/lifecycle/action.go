@@ -41,7 +41,6 @@ type Action struct {
 
 	Epochs    []int  // by volume
 	Diverged  []bool // by volume
-	Replay    []bool // of an activation, by volume: the files are the head and the changes that follow it; nil: none are
 	Sizes     []int64
 	Source    Source
 	Snapshots []string
@@ -50,6 +49,9 @@ type Action struct {
 	Records   []Record
 	Commit    Commit
 	Ancestors map[string]*Lineage // of the heads that a snapshot or a seal takes, by volume
+
+	// Replay names, for each volume of an activation, the data whose journal is replayed on the head; "" or nil: none is.
+	Replay []string
 
 	At     time.Duration // when the heads were, or are, all that there is
 	Final  bool          // of a snapshot: no pod has the volumes
@@ -69,8 +71,8 @@ func (a Action) Flushes() bool {
 	return a.Kind == Write || a.Kind == Unserve || a.Kind == Snapshot && a.Final || a.Kind == Sync && a.Urgent
 }
 
-// Replays is [Action.Replay] for the volume with an index.
-func (a Action) Replays(i int) bool { return a.Replay != nil && a.Replay[i] }
+// Replays reports whether the action replays a journal on the volume with an index.
+func (a Action) Replays(i int) bool { return a.Replay != nil && a.Replay[i] != "" }
 
 // Event is something that the owner of a claim is told.
 type Event struct {

@@ -149,7 +149,7 @@ func (p *planner) needed(name string) bool {
 	}
 	for i := range p.records {
 		r := &p.records[i]
-		restoring := r.Epoch().Source == name && r.Primary() == p.Self && !p.role(r).whole()
+		restoring := r.epochSource() == name && r.Primary() == p.Self && !p.role(r).whole()
 		if !r.Ending && (!r.Made && r.Source.Name == name || r.Restore.Name == name || restoring) {
 			return true
 		}

@@ -42,7 +42,7 @@ func (p *planner) role(r *Record) role {
 		return lost
 	case head.Epoch == e.Number:
 		return sealed
-	case e.begins(head) && l.Changes && !r.RestoredSince(head.Epoch):
+	case p.unreplayed(r) != "":
 		return replaying
 	case e.begins(head) && !(l.Writable && l.Files && e.Source != ""):
 		return pending
@@ -52,6 +52,30 @@ func (p *planner) role(r *Record) role {
 		return stale
 	}
 	return lost
+}
+
+// unreplayed names the data whose journal belongs to the beginning of a volume's epoch, and has not been replayed yet. That
+// is the volume itself, or the kept replica from which it was restored or cloned. It returns "" if there is none.
+func (p *planner) unreplayed(r *Record) string {
+	l, e := p.Local[r.Name], r.Epoch()
+	source := p.Local[r.epochSource()]
+	switch {
+	case l.Head.Epoch >= e.Number || !e.begins(l.Head):
+		return ""
+	case source.Kept != nil && source.Changes && source.Head.Snapshot == l.Head.Snapshot:
+		return r.epochSource()
+	case l.Changes && !r.RestoredSince(l.Head.Epoch):
+		return r.Name
+	}
+	return ""
+}
+
+// epochSource names the other data with which a volume's epoch begins; "": the epoch continues the one before.
+func (r *Record) epochSource() string {
+	if e := r.Epoch(); e.Source != "" || e.Number > 1 {
+		return e.Source
+	}
+	return r.Source.Name
 }
 
 // begins tells whether a head is what an epoch begins with. The primary before may have sent a later one meanwhile.
@@ -154,7 +178,7 @@ func (p *planner) activation(g group) Action {
 	a := Action{Kind: Activate, Volumes: g.names(), Epochs: g.epochs(), At: p.Now}
 	a.Sizes = each(g, func(r *Record) int64 { return r.Size })
 	if g.any(p.is(replaying)) {
-		a.Replay = each(g, p.is(replaying))
+		a.Replay = each(g, p.unreplayed)
 	}
 	if !g.any(func(r *Record) bool { return r.Unwatched }) {
 		a.InSync = slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.inSync(peer) })

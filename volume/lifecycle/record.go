@@ -113,7 +113,7 @@ type Record struct {
 	Abandoned []string
 
 	Made      bool   // it has had data: an empty volume must not take its place
-	Source    Source // what it begins with, until it is made
+	Source    Source // what its first epoch begins with
 	Awaiting  bool   // its files are still to come from a backup
 	Importing bool   // it is Awaiting, but for an import, and has never had files
 	Ending    bool   // it is being deleted

@@ -121,7 +121,7 @@ func TestAFailoverReplaysFirst(t *testing.T) {
 	l := v.Local["log"]
 	l.Changes = true
 	v.Local["log"] = l
-	if a := only(t, Plan(v), Activate); !slices.Equal(a.Replay, []bool{false, true}) || Readable(v, "log") == nil {
+	if a := only(t, Plan(v), Activate); !slices.Equal(a.Replay, []string{"", "log"}) || Readable(v, "log") == nil {
 		t.Errorf("it does %+v, or can be read without its journal", a)
 	}
 

@@ -57,9 +57,11 @@ func (s *Server) findKept(ctx context.Context, r fileops.Request) (none inventor
 
 // readKept carries out a request for the kept data that has a name in this peer's stores.
 func (s *Server) readKept(ctx context.Context, name string, r fileops.Request) (f fileops.File, _ io.ReadCloser, err error) {
-	open := func(_ context.Context, _ *v1.PersistentVolume, g *grant) (err error) {
-		g.dir, g.fenced, err = s.cfg.Copier.KeptFiles(name)
-		g.yields = func() error { return nil }
+	open := func(ctx context.Context, _ *v1.PersistentVolume, g *grant) error {
+		dir, err := s.cfg.Copier.KeptFiles(ctx, name)
+		if err == nil {
+			g.dir, g.fenced, g.yields, g.undo = dir.Path, dir.Intact, func() error { return nil }, append(g.undo, dir.Close)
+		}
 		return err
 	}
 	switch err = checkPath(r.Path); {

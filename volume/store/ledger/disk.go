@@ -176,7 +176,7 @@ func (d Disk) activate(ctx context.Context, a lifecycle.Action, local []lifecycl
 		}
 		dir, err := d.Store.Path(name)
 		if err == nil && a.Replays(i) {
-			err = d.Replay(ctx, name, dir)
+			err = d.Replay(ctx, a.Replay[i], dir)
 		}
 		if err != nil {
 			return err
