@@ -142,6 +142,12 @@ func (c *Client) Volumes(ctx context.Context) (all []inventory.Volume, err error
 	return all, err
 }
 
+// VolumesIn lists the volumes of a namespace. It needs only the right to list the claims there.
+func (c *Client) VolumesIn(ctx context.Context, namespace string) (all []inventory.Volume, err error) {
+	err = c.call(ctx, http.MethodGet, "namespaces/"+url.PathEscape(namespace)+"/volumes", &all)
+	return all, err
+}
+
 // Scrub has all peers read their volumes and copies, and mend what is damaged. It waits for them.
 func (c *Client) Scrub(ctx context.Context) (all []inventory.Scrub, err error) {
 	err = c.call(ctx, http.MethodPost, "scrub", &all)

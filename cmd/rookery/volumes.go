@@ -143,6 +143,8 @@ func printVolumes(out io.Writer, all []inventory.Volume, services map[string]str
 	for _, v := range all {
 		if v.Waits != "" {
 			fmt.Fprintf(w, "\n%s %s\n", shownClaim(v.Claim, v.Alias), v.Waits)
+		} else if v.Direct != nil {
+			fmt.Fprintf(w, "\n%s\n", printable.Line(describeSynchrony(v)))
 		}
 	}
 	return w.Flush()

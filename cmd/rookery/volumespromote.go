@@ -75,7 +75,7 @@ func describePromotion(out io.Writer, plan promote.Plan, now time.Time) {
 	}
 	lossless := areSynchronous(plan.Chosen) && !plan.Lenient
 	if !areSynchronous(plan.Chosen) {
-		fmt.Fprintln(out, "Any later writes are missing.")
+		fmt.Fprintln(out, "Later writes may be missing.")
 	} else if plan.Lenient {
 		fmt.Fprintf(out, "But if %s ran on while it could not reach that copy, its writes since then are missing.\n", plan.Peer)
 	}

@@ -75,7 +75,7 @@ command shows the state.
 		}
 		v, err := s.find(c.Context())
 		if err == nil && resets {
-			return s.reset(c.Context(), v)
+			v, err = s.reset(c.Context(), v)
 		} else if err == nil && len(args) == 2 {
 			v, err = s.set(c.Context(), v, wanted, timeout)
 		}
@@ -137,7 +137,7 @@ func (s synchronySwitch) set(ctx context.Context, v inventory.Volume, wanted lif
 		return v, err
 	}
 	if wanted != "" && v.Synchronous == "" {
-		fmt.Fprintf(s.out, "The containers that have %s, or a volume that is used with it, are restarted.\n", v.Shown())
+		fmt.Fprintf(s.out, "Containers that use %s, or a volume of its group, without a journal are restarted.\n", v.Shown())
 	}
 	if timeout > 0 {
 		var cancel context.CancelFunc
@@ -176,13 +176,22 @@ func (s synchronySwitch) sayFolders(ctx context.Context, peer string, said map[s
 	}
 }
 
-// reset leaves the volume's mode to its class and the default.
-func (s synchronySwitch) reset(ctx context.Context, v inventory.Volume) error {
-	if err := s.annotateAll(ctx, v, ""); err != nil {
-		return err
+// resetTime is how long a peer may take to follow a claim whose mode was removed.
+const resetTime = 3 * time.Second
+
+// reset leaves the volume's mode to its class and the default. It returns the volume once that has changed, or after
+// [resetTime], since the mode may be the same as before.
+func (s synchronySwitch) reset(ctx context.Context, before inventory.Volume) (inventory.Volume, error) {
+	if err := s.annotateAll(ctx, before, ""); err != nil {
+		return before, err
 	}
-	_, err := fmt.Fprintf(s.out, "%s has no mode of its own now.\n", v.Shown())
-	return err
+	for began := time.Now(); ; {
+		v, err := s.find(ctx)
+		changed := v.Synchronous != before.Synchronous || (v.Direct == nil) != (before.Direct == nil)
+		if err != nil || changed || time.Since(began) >= resetTime || !backoff.Sleep(ctx, resetTime/10) {
+			return v, err
+		}
+	}
 }
 
 // annotateAll annotates the volume's claim, and with --group those of its group.
@@ -264,6 +273,17 @@ func describeSynchrony(v inventory.Volume) string {
 	if v.Direct != nil {
 		return v.Shown() + " " + v.Direct.What + ". What to do: " + v.Direct.Do + "."
 	}
+	text := describeMode(v)
+	if v.Waits != "" {
+		text += " It " + v.Waits + "."
+	} else if v.Unfenced && len(v.Copies) > 0 {
+		text += " A copy takes over only by `rookery volumes promote`."
+	}
+	return text
+}
+
+// describeMode says what a failover of a volume would lose.
+func describeMode(v inventory.Volume) string {
 	text := v.Shown() + " is " + synchronyName(v)
 	if v.SynchronousWith != "" && v.Synchronous != "" {
 		text += ", as " + printable.Line(v.SynchronousWith) + " is, with which it is used (--group changes them all)"

@@ -36,6 +36,8 @@ func volumeThatIs(words string) inventory.Volume {
 		case "direct", "unable":
 			v.NeedsDirect = word == "unable"
 			v.Direct = &inventory.Obstacle{What: "would wait", Do: "restart it"}
+		case "pinned":
+			v.Unfenced = true
 		case "stuck":
 			v.Uncopyable = &inventory.Obstacle{What: "is too large"}
 		}
@@ -105,15 +107,29 @@ func TestSwitchSynchrony(t *testing.T) {
 	}
 }
 
+// The default can leave a volume without a failover, so the command shows the state that follows.
 func TestResetSynchrony(t *testing.T) {
-	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "shop", Name: "data", Annotations: map[string]string{volume.SynchronousAnnotation: "true"},
-	}}
-	s := synchronySwitch{api: fake.NewSimpleClientset(claim), namespace: "shop", claim: "data", out: new(strings.Builder)}
-	err := s.reset(t.Context(), volumeThatIs("true mirror"))
-	claim, _ = s.api.CoreV1().PersistentVolumeClaims("shop").Get(t.Context(), "data", metav1.GetOptions{})
-	if err != nil || len(claim.Annotations) > 0 {
-		t.Errorf("%v; the annotations are %v", err, claim.Annotations)
+	for states, want := range map[string]string{
+		"copy, copy, copy direct": "shop/data would wait. What to do: restart it.",
+		"true mirror":             "shop/data is synchronous: a failover to h2 loses nothing that was synced.",
+		"true mirror pinned":      "shop/data is synchronous: a failover to h2 loses nothing that was synced. A copy takes over only by `rookery volumes promote`.",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			claim := &v1.PersistentVolumeClaim{Spec: v1.PersistentVolumeClaimSpec{VolumeName: "pv"}, ObjectMeta: metav1.ObjectMeta{
+				Namespace: "shop", Name: "data", Annotations: map[string]string{volume.SynchronousAnnotation: "false"},
+			}}
+			left := strings.Split(states, ",")
+			s := synchronySwitch{api: fake.NewSimpleClientset(claim), namespace: "shop", claim: "data", out: new(strings.Builder)}
+			s.list = func(context.Context, string) ([]inventory.Volume, error) {
+				left = left[min(1, len(left)-1):]
+				return []inventory.Volume{volumeThatIs(left[0])}, nil
+			}
+			v, err := s.reset(t.Context(), volumeThatIs(left[0]))
+			claim, _ = s.api.CoreV1().PersistentVolumeClaims("shop").Get(t.Context(), "data", metav1.GetOptions{})
+			if said := describeSynchrony(v); err != nil || len(claim.Annotations) > 0 || said != want {
+				t.Errorf("%s: it says %q (%v), and the annotations are %v", states, said, err, claim.Annotations)
+			}
+		})
 	}
 }
 
@@ -139,7 +155,7 @@ func TestDescribePromotionOfASynchronousVolume(t *testing.T) {
 	}{
 		{"mirror", false, "to h2, with every write that was synced.\n"},
 		{"mirror", true, "its writes since then are missing.\n"},
-		{"copy", false, "ago).\nAny later writes are missing.\n"},
+		{"copy", false, "ago).\nLater writes may be missing.\n"},
 	} {
 		var out strings.Builder
 		costs := inventory.Promotion{Peer: "h1", Lenient: c.lenient, Volumes: []inventory.PromotedVolume{{Claim: "shop/data"}}}

@@ -1,6 +1,11 @@
 package compose
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
+)
 
 // A live folder becomes synchronous without an outage for a program that has a file open, and stays a folder.
 func TestASynchronousFolder(t *testing.T) {
@@ -42,4 +47,24 @@ c stop; c start; await journaled; await serves`)
 c down; if findmnt "$PWD/data"; then false; fi; cat data/first; echo "kept: $(grep -c host data/second)"`)
 	contains(t, out, "first")
 	contains(t, out, "kept: 1")
+}
+
+// A user may not ask for `status`, so `up` and `volumes` have to say that a volume would not fail over.
+func TestAUserHearsOfAVolumeThatWouldWait(t *testing.T) {
+	labtest.Soak(t)
+	p := newProject(t, "tenant", map[string]string{"compose.yaml": `x-rookery: {synchronous: false}
+services: {app: {image: localhost/busybox:1, command: sleep 1d, stop_grace_period: 0s, volumes: ["data:/data"]}}
+volumes: {data: }`})
+	cluster.Must(t, "h1", "env", "-C", p.dir, "sh", "-ec", `rookery create namespace tenant
+rookery -n tenant create rolebinding bob --clusterrole admin --user bob; rookery kubeconfig --user bob >../bob; sleep 1`)
+	asBob := func(script string) string {
+		return cluster.Must(t, "h1", "env", "-C", p.dir, "KUBECONFIG=../bob", "sh", "-ec", "exec 2>&1; "+script)
+	}
+	const waits = "is not synchronous"
+	if out := asBob("rookery compose up -d"); strings.Contains(out, waits) {
+		t.Errorf("an asynchronous volume is reported: %s", out)
+	}
+	contains(t, asBob("rookery volumes synchronous tenant/data default"), waits)
+	contains(t, asBob("sed -i 1d compose.yaml; rookery compose up -d"), "does not survive", waits)
+	contains(t, asBob("rookery -n tenant volumes"), waits)
 }

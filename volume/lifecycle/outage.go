@@ -44,9 +44,13 @@ func Resumed(v *View) bool {
 
 // countdown is the risk of a volume that fails over when the wait for its primary ends. cure brings that back.
 func countdown(r *Record, left time.Duration, what, cure string) Risk {
+	writes := "its last writes"
+	if r.Synchronous != "" && !r.Lenient() {
+		writes = "writes that were not synced"
+	}
 	return Risk{
-		What: fmt.Sprintf("waits up to %v more before it fails over: %s since an outage of the site, and its last "+
-			"writes may be only there", left, what),
+		What: fmt.Sprintf("waits up to %v more before it fails over: %s since an outage of the site, and %s may be only there",
+			left, what, writes),
 		Do: fmt.Sprintf("%s, and nothing is lost; or go on at once with `rookery volumes promote %s`, which first shows "+
 			"what would be lost", cure, r.Shown()),
 		Waits: true, Left: left,

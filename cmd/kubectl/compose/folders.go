@@ -27,17 +27,21 @@ func foldersFlag(f *pflag.FlagSet, mode *string) {
 			"import: move a project here, with the files that are here; remote: use its data where that is")
 }
 
-// tellSurvival is the last line of `up`. A user who may not list the peers gets none.
+// tellSurvival is the last line of `up`. A user who may not list the peers gets it only for a volume that would not fail over.
 func (s *session) tellSurvival(ctx context.Context, plan *compose.Plan) {
 	client, err := s.client()
 	if err != nil || s.progress == "quiet" || s.progress == "json" {
 		return
 	}
 	all, unlisted := client.Peers.(peers).Peers(ctx)
-	volumes, err := client.Peers.(peers).Volumes(ctx)
 	if unlisted != nil {
+		volumes, _ := client.Peers.(peers).VolumesIn(ctx, plan.Namespace) // `up` has succeeded, also if they cannot be listed
+		if v := copiesOf(plan, volumes).stuck; v != nil {
+			s.report().line(unprotected(plan, v))
+		}
 		return
 	}
+	volumes, err := client.Peers.(peers).Volumes(ctx)
 	state := copiesOf(plan, volumes)
 	state.pending = state.pending || err != nil
 	verdict, site := survival(plan, len(all), state), adminapi.SiteAddressOf(all)
@@ -142,13 +146,17 @@ func survival(plan *compose.Plan, peers int, state copyState) string {
 		ties = slices.Concat([]string{"the cluster's size (it takes three peers, or two and a witness)"}, ties)
 	}
 	if v := state.stuck; len(ties) == 0 && v != nil {
-		why := cmp.Or(v.Uncopyable, v.Direct)
-		return fmt.Sprintf("Project %s does not survive the loss of its machine: %s %s. What to do: %s.",
-			plan.Project, v.Shown(), why.What, why.Do)
+		return unprotected(plan, v)
 	} else if len(ties) == 0 && state.pending {
 		return fmt.Sprintf("Project %s survives the loss of its machine as soon as `rookery volumes` shows its copies.", plan.Project)
 	} else if len(ties) == 0 {
 		return fmt.Sprintf("Project %s survives the loss of its machine.", plan.Project)
 	}
 	return fmt.Sprintf("Project %s does not survive the loss of its machine, because of %s.", plan.Project, strings.Join(ties, "; "))
+}
+
+// unprotected is the verdict on a project with a volume that would not fail over.
+func unprotected(plan *compose.Plan, v *inventory.Volume) string {
+	why := cmp.Or(v.Uncopyable, v.Direct)
+	return fmt.Sprintf("Project %s does not survive the loss of its machine: %s %s. What to do: %s.", plan.Project, v.Shown(), why.What, why.Do)
 }
