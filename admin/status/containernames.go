@@ -11,7 +11,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/compose"
-	"github.com/rundigitalplatform/rookery/api/replica/containernames"
+	"github.com/rundigitalplatform/rookery/api/container"
 )
 
 // duplicateContainers are the Compose services that run under one container name. `compose up` refuses that, but an
@@ -22,7 +22,7 @@ func (c comparison) duplicateContainers() (all []adminwire.Problem) {
 		delegated[ns.Name] = c.RBAC.Delegated(ns)
 	}
 	type scoped struct{ namespace, name string } // the administrators' projects share the namespace ""
-	byName := map[scoped][]containernames.Container{}
+	byName := map[scoped][]container.Named{}
 	for _, n := range c.runningContainers() {
 		key := scoped{name: n.Name}
 		if delegated[n.Namespace] {
@@ -32,7 +32,7 @@ func (c comparison) duplicateContainers() (all []adminwire.Problem) {
 	}
 	problems := map[string]adminwire.Problem{} // one for each workload
 	for _, same := range byName {
-		slices.SortFunc(same, func(a, b containernames.Container) int {
+		slices.SortFunc(same, func(a, b container.Named) int {
 			return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Service, b.Service))
 		})
 		for _, n := range same[1:] {
@@ -48,7 +48,7 @@ func (c comparison) duplicateContainers() (all []adminwire.Problem) {
 	return all
 }
 
-func duplicate(n, other containernames.Container) adminwire.Problem {
+func duplicate(n, other container.Named) adminwire.Problem {
 	const what = "runs the container %q of service %q, and so does %s: they may write to the same data"
 	p := adminwire.Problem{
 		ID: "container-name", Patience: settleTime,
@@ -65,10 +65,10 @@ func duplicate(n, other containernames.Container) adminwire.Problem {
 }
 
 // runningContainers are those of the Compose services that are not stopped and have not ended.
-func (c comparison) runningContainers() (all []containernames.Container) {
+func (c comparison) runningContainers() (all []container.Named) {
 	add := func(kind string, obj metav1.Object, runs bool) {
 		if ns := obj.GetNamespace(); runs && obj.GetLabels()[compose.ProjectLabel] == ns {
-			all = append(all, containernames.Of(cmp.Or(c.ProjectNames[ns], ns), kind, obj)...)
+			all = append(all, container.NamesOf(cmp.Or(c.ProjectNames[ns], ns), kind, obj)...)
 		}
 	}
 	for _, d := range c.Deployments {

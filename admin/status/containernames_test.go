@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
-	"github.com/rundigitalplatform/rookery/api/replica/containernames"
+	"github.com/rundigitalplatform/rookery/api/container"
 )
 
 func TestAContainerNameThatRunsTwiceIsAProblem(t *testing.T) {
@@ -40,7 +40,7 @@ func TestAContainerNameThatRunsTwiceIsAProblem(t *testing.T) {
 			f := strings.Split(service, "/")
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
 				Namespace: f[0], Name: f[1], Labels: map[string]string{compose.ProjectLabel: f[0]},
-				Annotations: map[string]string{containernames.Annotation: fmt.Sprintf(
+				Annotations: map[string]string{container.DescriptionAnnotation: fmt.Sprintf(
 					`{"services":[{"service":%q,"containerName":%q}],"replicas":%s}`, f[1], f[2], max(f[3], "1"))},
 			}}
 			d.Spec.Replicas = new(int32(f[3][0] - '0'))

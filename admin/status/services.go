@@ -12,8 +12,8 @@ import (
 	"github.com/rundigitalplatform/rookery/api/adminwire"
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/health"
-	"github.com/rundigitalplatform/rookery/api/replica/containernames"
 	"github.com/rundigitalplatform/rookery/control/checkpoint"
 )
 
@@ -35,7 +35,7 @@ func (o Objects) composeServices() map[owner]service {
 			return
 		}
 		s := service{project: o.projectName(obj.GetNamespace())}
-		for _, c := range containernames.Of(s.project, kind, obj) {
+		for _, c := range container.NamesOf(s.project, kind, obj) {
 			if serviceName.MatchString(c.Service) && !slices.Contains(s.names, c.Service) {
 				s.names = append(s.names, c.Service)
 			}

@@ -9,8 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/folder"
-	"github.com/rundigitalplatform/rookery/api/replica/containernames"
 )
 
 // project is [site] as the project shop, whose one service has this name.
@@ -19,7 +19,7 @@ func project(service string) *Objects {
 	o.ProjectNames = map[string]string{"shop": "shop"}
 	o.Deployments[0].Labels = map[string]string{compose.ProjectLabel: "shop"}
 	o.Deployments[0].Annotations = map[string]string{
-		containernames.Annotation: `{"replicas": 1, "services": [{"service": "` + service + `"}]}`,
+		container.DescriptionAnnotation: `{"replicas": 1, "services": [{"service": "` + service + `"}]}`,
 	}
 	return o
 }

@@ -35,6 +35,9 @@ const (
 // SocketAccountPrefix begins the name of the ServiceAccount of a pod that mounts docker.sock.
 const SocketAccountPrefix = "docker-socket."
 
+// SocketVolume is the volume of a pod that has its docker.sock.
+const SocketVolume = "rookery-docker-socket"
+
 // MissingEnvFiles is an extension of a loaded project, of type map[string]string. It has, by service, a required env_file
 // that does not exist. Such a service was not named in the command, and must not be started.
 const MissingEnvFiles = "x-rookery-missing-env-files"

@@ -16,7 +16,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/moby/moby/api/types/container"
+	docker "github.com/moby/moby/api/types/container"
 
 	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/api/execwire"
@@ -40,7 +40,7 @@ var errFalse = errors.New("the file tool has ended with 1")
 // fileTool runs one of [carried.FileTools] in a container. input writes its standard input, unless it is nil.
 func (s *server) fileTool(ctx context.Context, c *instance, input func(io.Writer) error, out io.Writer, words ...string) error {
 	options := podoptions.Exec{Env: []string{"GOMAXPROCS=1"}}        // threads count towards pids_limit
-	if uid, _ := c.user(); uid != 0 && podoptions.HasRoot(&c.spec) { // as in Docker, a copy reaches all files
+	if uid, _ := c.user(); uid != 0 && podoptions.HasRoot(&c.Spec) { // as in Docker, a copy reaches all files
 		options.User = "0"
 	}
 	spec := c.command(options.Command(append([]string{carried.FileTools}, words...)))
@@ -71,26 +71,26 @@ func (s *server) fileTool(ctx context.Context, c *instance, input func(io.Writer
 	case code == 1:
 		return errFalse
 	}
-	return fmt.Errorf("container %s: %s", c.name, cmp.Or(strings.TrimSpace(stderr.kept.String()), fmt.Sprint("the copy has ended with ", code)))
+	return fmt.Errorf("container %s: %s", c.Name, cmp.Or(strings.TrimSpace(stderr.kept.String()), fmt.Sprint("the copy has ended with ", code)))
 }
 
 // user is that of the container's first process.
 func (c *instance) user() (uid, gid int) {
-	if user := c.status.User; user != nil && user.Linux != nil {
+	if user := c.Status.User; user != nil && user.Linux != nil {
 		return int(user.Linux.UID), int(user.Linux.GID)
 	}
 	return 0, 0
 }
 
 // stat describes an absolute path. It follows a last symbolic link only if the path ends with / or /. .
-func (s *server) stat(ctx context.Context, c *instance, file string) (stat container.PathStat, _ error) {
+func (s *server) stat(ctx context.Context, c *instance, file string) (stat docker.PathStat, _ error) {
 	if err := s.checkEntry(ctx, c); err != nil {
 		return stat, err
 	}
 	var out said
 	switch err := s.fileTool(ctx, c, nil, &out, "stat", file); {
 	case errors.Is(err, errFalse):
-		return stat, fail(http.StatusNotFound, "Could not find the file %s in container %s", path.Clean(file), c.name)
+		return stat, fail(http.StatusNotFound, "Could not find the file %s in container %s", path.Clean(file), c.Name)
 	case err != nil:
 		return stat, err
 	}

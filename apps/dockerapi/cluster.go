@@ -8,17 +8,14 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
 
@@ -122,51 +119,6 @@ func (c Caller) scopes(ctx context.Context) (all []string, _ error) {
 		all = append(all, "/namespaces/"+name)
 	}
 	return all, err
-}
-
-// objects are all that the containers of a scope are derived from.
-type objects struct {
-	pods      v1.PodList
-	services  v1.ServiceList
-	records   v1.ConfigMapList
-	workloads [3]struct{ Items []workload }
-	sets      struct{ Items []workload } // only if a Deployment has no replicas, and the caller may list them
-}
-
-// workload is a Deployment, a DaemonSet or a Job.
-type workload struct {
-	metav1.ObjectMeta `json:"metadata"`
-	Spec              struct {
-		Template v1.PodTemplateSpec
-		Replicas *int // of a Deployment
-	}
-	Status struct{ StartTime *metav1.Time } // of a Job
-}
-
-func (c Caller) read(ctx context.Context, scope string) (*objects, error) {
-	const ofProjects = "?labelSelector=" + compose.ProjectLabel
-	o := &objects{}
-	var g errgroup.Group
-	list := func(group, resource string, into any) {
-		g.Go(func() error { return c.call(ctx, http.MethodGet, group+scope+"/"+resource, nil, into) })
-	}
-	list("/api/v1", "pods", &o.pods)
-	list("/api/v1", "services"+ofProjects, &o.services)
-	list("/api/v1", "configmaps?fieldSelector=metadata.name%3D"+compose.RecordName, &o.records)
-	list("/apis/apps/v1", "deployments"+ofProjects, &o.workloads[0])
-	list("/apis/apps/v1", "daemonsets"+ofProjects, &o.workloads[1])
-	list("/apis/batch/v1", "jobs"+ofProjects, &o.workloads[2])
-	if err := g.Wait(); err != nil {
-		return nil, err
-	}
-	isZero := func(w workload) bool { return w.Spec.Replicas != nil && *w.Spec.Replicas == 0 }
-	if c.sidecar == nil && slices.ContainsFunc(o.workloads[0].Items, isZero) {
-		list("/apis/apps/v1", "replicasets"+ofProjects, &o.sets)
-	}
-	if err := g.Wait(); codeOf(err) != http.StatusForbidden {
-		return o, err
-	}
-	return o, nil
 }
 
 // follow calls done with the present state of a pod and with each later one, until that returns true or an error. It

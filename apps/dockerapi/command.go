@@ -24,7 +24,7 @@ type commandSpec struct {
 }
 
 func (c *instance) command(words []string) commandSpec {
-	return commandSpec{namespace: c.pod.Namespace, pod: c.pod.Name, container: c.spec.Name, words: words}
+	return commandSpec{namespace: c.Namespace, pod: c.Pod.Name, container: c.Spec.Name, words: words}
 }
 
 // start starts a command, for which the caller has to wait.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
@@ -87,15 +87,16 @@ func (s *server) next(ctx context.Context, v *view) (*view, error) {
 
 // event returns that of an action on the container, or none if it does not pass the filters.
 func (c *instance) event(action events.Action, at time.Time, f filters) []event {
-	attributes := maps.Clone(c.Labels)
-	attributes["name"], attributes["image"] = c.name, c.Image
-	if action == events.ActionDie {
-		attributes["exitCode"] = strconv.Itoa(int(c.lastEnd().ExitCode))
+	attributes := maps.Clone(c.labels)
+	attributes["name"], attributes["image"] = c.Name, c.Image()
+	// A container that is unreachable or being removed dies without an exit code, while its status still says that it runs.
+	if end := c.lastEnd(); action == events.ActionDie && !end.FinishedAt.IsZero() && (c.Up() || c.Status.State.Running == nil) {
+		attributes["exitCode"] = strconv.Itoa(int(end.ExitCode))
 	}
 	verb, _, _ := strings.Cut(string(action), ":")
 	if f.is("type", "container") && f.is("scope", "local") && f.is("event", verb, string(action)) && f.labelled(attributes) &&
-		(f.is("container", c.name) || f.begins("container", c.ID)) && f.match("image", c.hasImage) {
-		return []event{{Status: action, ID: c.ID, From: c.Image, Message: events.Message{
+		(f.is("container", c.Name) || f.begins("container", c.ID)) && f.match("image", c.hasImage) {
+		return []event{{Status: action, ID: c.ID, From: c.Image(), Message: events.Message{
 			Type: events.ContainerEventType, Action: action, Actor: events.Actor{ID: c.ID, Attributes: attributes},
 			Scope: "local", Time: at.Unix(), TimeNano: at.UnixNano(),
 		}}}
@@ -111,10 +112,10 @@ func history(v *view, since, until time.Time, f filters) (all []event) {
 				all = append(all, c.event(action, at.Time, f)...)
 			}
 		}
-		add(events.ActionCreate, c.pod.CreationTimestamp)
+		add(events.ActionCreate, metav1.NewTime(c.Created))
 		add(events.ActionStart, c.lastEnd().StartedAt)
 		add(events.ActionDie, c.lastEnd().FinishedAt)
-		if run := c.status.State.Running; run != nil {
+		if run := c.Status.State.Running; run != nil {
 			add(events.ActionStart, run.StartedAt)
 		}
 	}
@@ -125,11 +126,14 @@ func history(v *view, since, until time.Time, f filters) (all []event) {
 // changes are the events that lead from one view to another, and pass the filters.
 func changes(before, after *view, f filters) (all []event) {
 	emit := func(c *instance, action events.Action) { all = append(all, c.event(action, after.at, f)...) }
-	known := map[string]*instance{}
+	known, remains := map[string]*instance{}, map[string]bool{}
+	for _, c := range after.all {
+		remains[c.ID] = true
+	}
 	for _, c := range before.all {
 		known[c.ID] = c
-		if !slices.ContainsFunc(after.all, func(other *instance) bool { return other.ID == c.ID }) {
-			if c.alive() {
+		if !remains[c.ID] {
+			if c.Up() {
 				emit(c, events.ActionDie)
 			}
 			emit(c, events.ActionDestroy)
@@ -145,39 +149,41 @@ func changes(before, after *view, f filters) (all []event) {
 
 // obeyed is the last order that the container's peer has carried out; zero while a later one is pending.
 func (c *instance) obeyed() podoptions.Order {
-	if c.pod == nil || c.state.Pending != "" {
+	if c.Pod == nil || c.Pending {
 		return podoptions.Order{}
 	}
-	return podoptions.OrderOf(c.pod, c.spec.Name)
+	return podoptions.OrderOf(c.Pod, c.Spec.Name)
 }
 
 // actions lead from one state of a container, nil if it is new, to another.
 func actions(was, c *instance) (all []events.Action) {
 	if was == nil {
-		was, all = &instance{name: c.name}, append(all, events.ActionCreate)
+		was, all = &instance{Container: container.Container{Name: c.Name}}, append(all, events.ActionCreate)
 	}
 	add := func(action events.Action, happened bool) {
 		if happened {
 			all = append(all, action)
 		}
 	}
-	other := c.status.ContainerID != was.status.ContainerID && c.status.State.Waiting == nil
-	later := c.lastStart().After(was.lastStart().Time) && was.status.State.Running == nil // a peer may correct the time of a run
-	again := c.status.ContainerID != "" && (other || later)
+	other := c.Status.ContainerID != was.Status.ContainerID && c.Status.State.Waiting == nil
+	later := c.lastStart().After(was.lastStart().Time) && was.Status.State.Running == nil // a peer may correct the time of a run
+	again := c.Status.ContainerID != "" && (other || later)
 	obeys := func(verb podoptions.Verb) bool {
-		return c.obeyed().Verb == verb && was.pod != nil && was.pod.UID == c.pod.UID && was.obeyed().ID != c.obeyed().ID
+		return c.obeyed().Verb == verb && was.Pod != nil && was.Pod.UID == c.Pod.UID && was.obeyed().ID != c.obeyed().ID
 	}
-	paused := func(c *instance) bool { return c.State == container.StatePaused }
-	add(events.ActionRename, was.name != c.name)
-	add(events.ActionUnPause, paused(was) && c.running() && !again)
+	paused := func(c *instance) bool { return c.State == container.Paused }
+	add(events.ActionRename, was.Name != c.Name)
+	add(events.ActionUnPause, paused(was) && c.State == container.Running && !again)
 	add(events.ActionKill, obeys(podoptions.VerbKill))
-	add(events.ActionDie, was.alive() && (again || !c.alive()))
+	died := was.Up() && (again || !c.Up())
+	add(events.ActionOOM, died && c.ranOutOfMemory() && c.lastEnd().FinishedAt.After(was.lastEnd().FinishedAt.Time))
+	add(events.ActionDie, died)
 	add(events.ActionStop, obeys(podoptions.VerbStop))
-	add(events.ActionStart, again || c.alive() && !was.alive())
-	add(events.ActionDie, again && !c.alive())
+	add(events.ActionStart, again || c.Up() && !was.Up())
+	add(events.ActionDie, again && !c.Up())
 	add(events.ActionRestart, obeys(podoptions.VerbRestart))
 	add(events.ActionPause, paused(c) && !paused(was))
-	add(events.Action("health_status: "+c.state.Health),
-		strings.HasSuffix(c.state.Health, "healthy") && (again || c.state.Health != was.state.Health))
+	add(events.Action("health_status: "+c.Health),
+		strings.HasSuffix(c.Health, "healthy") && (again || c.Health != was.Health))
 	return all
 }

@@ -13,8 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/moby/moby/api/types/container"
+	docker "github.com/moby/moby/api/types/container"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/execwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
@@ -44,20 +45,18 @@ func readBody(w http.ResponseWriter, r *http.Request, into any) error {
 // checkEntry says why the caller can run no command in a container now.
 func (s *server) checkEntry(ctx context.Context, c *instance) error {
 	allowed, err := s.cluster.may(ctx, right{
-		Verb: "create", Resource: "pods", Subresource: "exec", Namespace: c.pod.Namespace, Name: c.pod.Name,
+		Verb: "create", Resource: "pods", Subresource: "exec", Namespace: c.Namespace, Name: c.PodName(),
 	})
 	switch {
 	case err != nil:
 		return err
 	case !allowed:
 		return fail(http.StatusForbidden, "it takes the right to create pods/exec in the namespace %s, which the role edit has",
-			c.pod.Namespace)
-	case c.State == container.StatePaused:
-		return fail(http.StatusConflict, "container %s is paused: unpause it first", c.name)
-	case !c.running():
-		return fail(http.StatusConflict, "container %s is not running: start it first", c.name)
+			c.Namespace)
+	case c.State == container.Paused:
+		return fail(http.StatusConflict, "container %s is paused: unpause it first", c.Name)
 	}
-	return nil
+	return c.checkUp()
 }
 
 func (s *server) createExec(w http.ResponseWriter, r *http.Request, c *instance) error {
@@ -82,7 +81,7 @@ func (s *server) createExec(w http.ResponseWriter, r *http.Request, c *instance)
 	e.spec, e.size = c.command(options.Command(e.asked.Cmd)), e.asked.ConsoleSize
 	e.spec.tty = e.asked.Tty
 	s.execs.add(e)
-	return sendAs(w, http.StatusCreated, container.ExecCreateResponse{ID: e.id})
+	return sendAs(w, http.StatusCreated, docker.ExecCreateResponse{ID: e.id})
 }
 
 func (s *server) onExec(f func(http.ResponseWriter, *http.Request, *execution) error) handler {
@@ -109,7 +108,7 @@ func resizeExec(_ http.ResponseWriter, r *http.Request, e *execution) error {
 }
 
 func (s *server) startExec(w http.ResponseWriter, r *http.Request, e *execution) error {
-	var asked container.ExecStartRequest
+	var asked docker.ExecStartRequest
 	if err := readBody(w, r, &asked); err != nil {
 		return err
 	} else if !asked.Detach && r.ProtoMajor != 1 {

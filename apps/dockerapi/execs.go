@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/moby/moby/api/types/container"
+	docker "github.com/moby/moby/api/types/container"
 
 	"github.com/rundigitalplatform/rookery/api/execwire"
 )
@@ -22,7 +22,7 @@ const (
 // execution is Docker's exec: a command that is created by one request, and started by another.
 type execution struct {
 	id, owner, containerID string
-	asked                  container.ExecCreateRequest
+	asked                  docker.ExecCreateRequest
 	spec                   commandSpec
 
 	mu       sync.Mutex
@@ -104,13 +104,13 @@ func (e *execution) resize(running *execwire.Client, size *[2]uint) error {
 	return running.Resize(execwire.Size{Height: uint16(size[0]), Width: uint16(size[1])})
 }
 
-func (e *execution) inspect() container.ExecInspectResponse {
+func (e *execution) inspect() docker.ExecInspectResponse {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return container.ExecInspectResponse{
+	return docker.ExecInspectResponse{
 		ID: e.id, ContainerID: e.containerID, Running: e.started && e.exitCode == nil, ExitCode: e.exitCode,
 		OpenStdin: e.asked.AttachStdin, OpenStdout: e.asked.AttachStdout, OpenStderr: e.asked.AttachStderr,
-		ProcessConfig: &container.ExecProcessConfig{
+		ProcessConfig: &docker.ExecProcessConfig{
 			Tty: e.asked.Tty, User: e.asked.User, Entrypoint: e.asked.Cmd[0], Arguments: e.asked.Cmd[1:],
 		},
 	}

@@ -10,12 +10,13 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/moby/moby/api/pkg/stdcopy"
-	"github.com/moby/moby/api/types/container"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 )
 
@@ -27,7 +28,7 @@ func (s *server) logs(w http.ResponseWriter, r *http.Request, c *instance) error
 		return err
 	}
 	query, err := logQuery(r, c, since)
-	if err != nil || c.pod.Name == "" || c.State == container.StateCreated {
+	if err != nil || c.Pod == nil || c.State == container.Created && !c.Unreachable {
 		return err
 	}
 	ctx := r.Context()
@@ -38,33 +39,33 @@ func (s *server) logs(w http.ResponseWriter, r *http.Request, c *instance) error
 	} else if !until.IsZero() {
 		query.Del("follow")
 	}
-	answer, err := s.cluster.open(ctx, http.MethodGet, dockerwire.LogPath(c.pod.Namespace, c.pod.Name)+"?"+query.Encode(), nil)
+	answer, err := s.cluster.open(ctx, http.MethodGet, dockerwire.LogPath(c.Namespace, c.Pod.Name)+"?"+query.Encode(), nil)
 	if err != nil {
 		return err
 	}
 	defer answer.Body.Close()
-	stream := func(name string, number byte) io.Writer {
-		to := io.Writer(dockerwire.Frames{To: w, Stream: number})
+	stream := func(name string, number byte) *entries {
+		e := &entries{to: dockerwire.Frames{To: w, Stream: number}, since: since, until: until, timestamps: isSet(r, "timestamps")}
 		if !isSet(r, name) {
-			return io.Discard
-		} else if c.spec.TTY {
-			to = w
+			e.to = io.Discard
+		} else if c.Spec.TTY {
+			e.to = w
 		}
-		return &entries{to: to, since: since, until: until, timestamps: isSet(r, "timestamps")}
+		return e
 	}
-	if w.Header().Set("Content-Type", dockerwire.Multiplexed); c.spec.TTY {
+	if w.Header().Set("Content-Type", dockerwire.Multiplexed); c.Spec.TTY {
 		w.Header().Set("Content-Type", dockerwire.Raw)
 	}
-	from, stdout := flushing{answer.Body, w}, stream("stdout", dockerwire.Stdout)
+	from, stdout, stderr := flushing{answer.Body, w}, stream("stdout", dockerwire.Stdout), stream("stderr", dockerwire.Stderr)
 	if answer.Header.Get("Content-Type") == dockerwire.Multiplexed {
-		_, err = stdcopy.StdCopy(stdout, stream("stderr", dockerwire.Stderr), from)
+		_, err = stdcopy.StdCopy(stdout, stderr, from)
 	} else { // of a peer that does not tell the streams apart
 		err = copyLines(stdout, from)
 	}
 	if ctx.Err() != nil {
-		return nil
+		err = nil
 	}
-	return err
+	return errors.Join(err, stdout.flush(), stderr.flush())
 }
 
 // flushing sends what has been written of an answer before it waits for more to read.
@@ -96,34 +97,61 @@ func copyLines(to io.Writer, from io.Reader) error {
 	}
 }
 
-// entries selects those of one stream by their times. Each write is an entry: a line with its time, or a part of one.
+// maxMessage is the length at which Docker sends a part of a line.
+const maxMessage = 16 << 10
+
+// entries turns the entries of one stream into Docker's messages, and selects these by their times. Each write is an entry:
+// a line with its time, or a part of one. As in Docker, a message is a whole line unless that is long, and each has a time.
 type entries struct {
 	to           io.Writer
 	since, until time.Time
 	timestamps   bool
-	// goesOn: the next entry continues a line. skips: that line is left out.
-	goesOn, skips bool
+
+	goesOn bool   // the next entry continues a line
+	skips  bool   // that line is left out
+	stamp  []byte // its time and a space, if the client wants times
+	text   []byte // what has not been sent of it
 }
 
 func (e *entries) Write(entry []byte) (int, error) {
 	text := entry
 	if !e.goesOn {
 		first, rest, _ := bytes.Cut(entry, []byte(" "))
-		at, err := time.Parse(time.RFC3339Nano, string(first)) // an error: it is a message of the peer
-		e.skips = err == nil && (at.Before(e.since) || !e.until.IsZero() && at.After(e.until))
-		if err == nil && !e.timestamps {
+		at, err := time.Parse(time.RFC3339Nano, string(first))
+		if err != nil { // it is a message of the peer
+			at = time.Now()
+		} else {
 			text = rest
+		}
+		e.skips = err == nil && (at.Before(e.since) || !e.until.IsZero() && at.After(e.until))
+		if e.timestamps {
+			e.stamp = append(at.UTC().AppendFormat(e.stamp[:0], stampFormat), ' ')
 		}
 	}
 	if e.goesOn = !bytes.HasSuffix(entry, []byte("\n")); e.skips {
 		return len(entry), nil
 	}
-	_, err := e.to.Write(text)
-	return len(entry), err
+	if e.text = append(e.text, text...); e.goesOn && len(e.text) < maxMessage {
+		return len(entry), nil
+	}
+	return len(entry), e.flush()
+}
+
+// stampFormat has a fixed width, on which clients rely.
+const stampFormat = "2006-01-02T15:04:05.000000000Z07:00"
+
+// flush sends what has been collected of a line as one message.
+func (e *entries) flush() error {
+	if len(e.text) == 0 {
+		return nil
+	}
+	_, err := e.to.Write(slices.Concat(e.stamp, e.text))
+	e.text = e.text[:0]
+	return err
 }
 
 func logQuery(r *http.Request, c *instance, since time.Time) (url.Values, error) {
-	query := url.Values{"container": {c.spec.Name}, "timestamps": {"true"}, "follow": {fmt.Sprint(isSet(r, "follow"))}}
+	query := url.Values{"container": {c.Spec.Name}, "timestamps": {"true"}, "follow": {fmt.Sprint(isSet(r, "follow"))}}
 	if since.IsZero() {
 		since = time.Unix(0, 0).UTC() // without a time, the API gives the last run only
 	}

@@ -9,10 +9,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/moby/moby/api/types/container"
+	docker "github.com/moby/moby/api/types/container"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
@@ -34,11 +35,11 @@ func (s *server) order(verb podoptions.Verb) containerHandler {
 		}
 		var answer dockerwire.OrderAnswer
 		switch {
-		case c.pod.Name != "":
-			err = s.cluster.call(r.Context(), http.MethodPost, dockerwire.OrderPath(c.pod.Namespace, c.pod.Name, verb), asked, &answer)
+		case c.Pod != nil:
+			err = s.cluster.call(r.Context(), http.MethodPost, dockerwire.OrderPath(c.Namespace, c.Pod.Name, verb), asked, &answer)
 		case verb == podoptions.VerbStart, verb == podoptions.VerbRestart:
-			of := metav1.GetControllerOfNoCopy(c.pod)
-			err = s.cluster.call(r.Context(), http.MethodPost, dockerwire.WorkloadOrderPath(c.pod.Namespace, of.Kind, of.Name, verb), asked, &answer)
+			path := dockerwire.WorkloadOrderPath(c.Namespace, c.Workload.Kind, c.Workload.Name, verb)
+			err = s.cluster.call(r.Context(), http.MethodPost, path, asked, &answer)
 		case verb == podoptions.VerbStop:
 			answer.Unchanged = true
 		default:
@@ -51,7 +52,7 @@ func (s *server) order(verb podoptions.Verb) containerHandler {
 		}
 		switch {
 		case err != nil:
-			return fmt.Errorf("cannot %s container %s: %w", verb, c.name, err)
+			return fmt.Errorf("cannot %s container %s: %w", verb, c.Name, err)
 		case answer.Unchanged:
 			w.WriteHeader(http.StatusNotModified)
 		default:
@@ -61,8 +62,16 @@ func (s *server) order(verb podoptions.Verb) containerHandler {
 	}
 }
 
+// ownerUID returns the UID of the object that gets the container's orders: its pod, or else its workload.
+func (c *instance) ownerUID() types.UID {
+	if c.Pod == nil {
+		return c.Workload.UID
+	}
+	return c.Pod.UID
+}
+
 func orderOf(r *http.Request, verb podoptions.Verb, c *instance) (dockerwire.OrderRequest, error) {
-	asked := dockerwire.OrderRequest{Container: c.spec.Name, UID: c.pod.UID, Signal: r.FormValue("signal")}
+	asked := dockerwire.OrderRequest{Container: c.Spec.Name, UID: c.ownerUID(), Signal: r.FormValue("signal")}
 	if asked.Signal != "" && verb != podoptions.VerbKill {
 		return asked, fail(http.StatusBadRequest, "%s takes no signal here: set stop_signal in the Compose file, or use `docker kill -s`", verb)
 	}
@@ -79,7 +88,7 @@ func orderOf(r *http.Request, verb podoptions.Verb, c *instance) (dockerwire.Ord
 }
 
 func (s *server) awaitOrder(ctx context.Context, c *instance, verb podoptions.Verb, id string) error {
-	done, err := s.cluster.follow(ctx, c.pod, func(pod *v1.Pod) (bool, error) { return health.OfOrder(pod, c.spec.Name, id) })
+	done, err := s.cluster.follow(ctx, c.Pod, func(pod *v1.Pod) (bool, error) { return health.OfOrder(pod, c.Spec.Name, id) })
 	if err == nil && !done && !verb.Stops() {
 		return fail(http.StatusConflict, "its pod was removed meanwhile: see `docker ps`")
 	}
@@ -89,7 +98,7 @@ func (s *server) awaitOrder(ctx context.Context, c *instance, verb podoptions.Ve
 // awaitNewPod returns when a container has started in another pod than the one that it had.
 func (s *server) awaitNewPod(ctx context.Context, c *instance) error {
 	isNext := func(now *instance) bool { // by name: a socket may not know the ID of one that was only created
-		return now.name == c.name && now.pod.Namespace == c.pod.Namespace && now.pod.Name != "" && now.pod.UID != c.pod.UID
+		return now.Name == c.Name && now.Namespace == c.Namespace && now.Pod != nil && now.Pod.UID != c.ownerUID()
 	}
 	for began := time.Now(); time.Since(began) < newPodTime && backoff.Sleep(ctx, settle); {
 		v, err := s.look(ctx)
@@ -97,7 +106,7 @@ func (s *server) awaitNewPod(ctx context.Context, c *instance) error {
 			return err
 		}
 		if i := slices.IndexFunc(v.all, isNext); i >= 0 {
-			if started, err := health.OfFirstStart(v.all[i].pod, c.spec.Name); started || err != nil {
+			if started, err := health.OfFirstStart(v.all[i].Pod, c.Spec.Name); started || err != nil {
 				return err
 			}
 		}
@@ -107,9 +116,9 @@ func (s *server) awaitNewPod(ctx context.Context, c *instance) error {
 
 // wait answers when a container has ended. As Docker does, it sends the header first, so that a client may then start it.
 func (s *server) wait(w http.ResponseWriter, r *http.Request, c *instance) error {
-	condition := container.WaitCondition(cmp.Or(r.FormValue("condition"), string(container.WaitConditionNotRunning)))
+	condition := docker.WaitCondition(cmp.Or(r.FormValue("condition"), string(docker.WaitConditionNotRunning)))
 	switch condition {
-	case container.WaitConditionNotRunning, container.WaitConditionNextExit, container.WaitConditionRemoved:
+	case docker.WaitConditionNotRunning, docker.WaitConditionNextExit, docker.WaitConditionRemoved:
 	default:
 		return fail(http.StatusBadRequest, "invalid condition: %q; write not-running, next-exit or removed", condition)
 	}
@@ -118,29 +127,31 @@ func (s *server) wait(w http.ResponseWriter, r *http.Request, c *instance) error
 		return err
 	}
 	last, err := s.awaitEnd(r.Context(), c, condition)
-	answer := container.WaitResponse{StatusCode: int64(last.lastEnd().ExitCode)}
+	answer := docker.WaitResponse{StatusCode: int64(last.lastEnd().ExitCode)}
 	if err != nil {
 		// Docker's client prints only the code.
-		answer = container.WaitResponse{StatusCode: engineFailed, Error: &container.WaitExitError{Message: err.Error()}}
+		answer = docker.WaitResponse{StatusCode: engineFailed, Error: &docker.WaitExitError{Message: err.Error()}}
 	}
 	return send(w, answer)
 }
 
 // awaitEnd returns the last that was seen of a container. It follows it from pod to pod.
-func (s *server) awaitEnd(ctx context.Context, c *instance, condition container.WaitCondition) (*instance, error) {
+func (s *server) awaitEnd(ctx context.Context, c *instance, condition docker.WaitCondition) (*instance, error) {
 	first := c
 	ended := func(now *instance) bool {
 		again := now.lastEnd().FinishedAt.After(first.lastEnd().FinishedAt.Time)
-		stands := !now.alive() && now.State != container.StateRestarting && now.status.State.Running == nil
-		return condition != container.WaitConditionRemoved && again || condition == container.WaitConditionNotRunning && stands
+		stands := !now.Up() && now.State != container.Restarting && now.Status.State.Running == nil
+		return condition != docker.WaitConditionRemoved && again || condition == docker.WaitConditionNotRunning && stands
 	}
 	for !ended(c) {
-		done, err := s.cluster.follow(ctx, c.pod, func(pod *v1.Pod) (bool, error) {
-			c = newInstance(pod, c.spec)
-			return ended(c), nil
-		})
-		if done || err != nil {
-			return c, err
+		if c.Pod != nil {
+			done, err := s.cluster.follow(ctx, c.Pod, func(pod *v1.Pod) (bool, error) {
+				c = newInstance(container.Of(pod, c.Spec.Name), c.view, c.in)
+				return ended(c), nil
+			})
+			if done || err != nil {
+				return c, err
+			}
 		}
 		next, err := s.find(ctx, first.ID)
 		if codeOf(err) == http.StatusNotFound {

@@ -42,6 +42,23 @@ func (f filters) is(key string, values ...string) bool {
 	return f.match(key, func(want string) bool { return slices.Contains(values, want) })
 }
 
+// checkBool refuses values of a key that are neither true nor false.
+func (f filters) checkBool(key string) error {
+	for _, value := range f[key] {
+		if _, err := strconv.ParseBool(value); err != nil {
+			return fail(http.StatusBadRequest, "invalid filter '%s=%s': write true or false", key, value)
+		}
+	}
+	return nil
+}
+
+func (f filters) isBool(key string, value bool) bool {
+	return f.match(key, func(text string) bool {
+		want, err := strconv.ParseBool(text)
+		return err == nil && want == value
+	})
+}
+
 func (f filters) begins(key, id string) bool {
 	return f.match(key, func(want string) bool { return strings.HasPrefix(id, want) })
 }

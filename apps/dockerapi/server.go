@@ -94,7 +94,8 @@ func (s *server) routes() map[string]handler {
 		"GET /networks/{id}":            s.show(inspectNetwork),
 		"GET /images/json":              s.show(listImages),
 		"GET /images/{name...}":         s.show(inspectImage),
-		"GET /volumes/{name}":           absent,
+		"GET /volumes":                  s.show(listVolumes),
+		"GET /volumes/{name}":           s.show(inspectVolume),
 		"GET /plugins/{name}/json":      absent,
 		"POST /containers/create":       uncreated,
 		"/":                             func(_ http.ResponseWriter, r *http.Request) error { return unserved(r) },
@@ -125,7 +126,7 @@ func codeOf(err error) int {
 
 // absent answers `docker inspect`, which tries a name as each kind of object.
 func absent(_ http.ResponseWriter, r *http.Request) error {
-	return fail(http.StatusNotFound, "No such object: %s; Rookery's Docker API shows no volumes or plugins", r.PathValue("name"))
+	return fail(http.StatusNotFound, "No such object: %s; Rookery's Docker API shows no plugins", r.PathValue("name"))
 }
 
 func uncreated(http.ResponseWriter, *http.Request) error {
@@ -183,8 +184,10 @@ func (s *server) look(ctx context.Context) (*view, error) {
 		if err != nil {
 			return nil, err
 		}
-		v.versions[scope], v.all = o.pods.ResourceVersion, append(v.all, o.instances(v, s.log)...)
+		v.versions[scope] = o.pods.ResourceVersion
+		o.addTo(v, s.log)
 	}
+	v.complete()
 	if err := s.cluster.revealLabels(ctx, v.all); err != nil {
 		return nil, err
 	}
@@ -241,10 +244,10 @@ func (s *server) act(grant string, f containerHandler) handler {
 		case codeOf(err) != http.StatusForbidden || s.cluster.sidecar == nil:
 			return err
 		case grant == "":
-			return fmt.Errorf("this is refused for %s: no grant of docker.sock allows it. Use `rookery compose` (%w)", c.name, err)
+			return fmt.Errorf("this is refused for %s: no grant of docker.sock allows it. Use `rookery compose` (%w)", c.Name, err)
 		}
 		return fmt.Errorf("this is refused for %s. An administrator can allow it: `%s` (%w)",
-			c.name, carried.SocketGrant(grant, c.pod.Namespace, c.view.own, c.view.account()), err)
+			c.Name, carried.SocketGrant(grant, c.Namespace, c.view.own, c.view.account()), err)
 	}
 }
 

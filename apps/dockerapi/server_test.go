@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -19,12 +18,13 @@ import (
 	"testing/fstest"
 
 	"github.com/gorilla/websocket"
-	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/events"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
@@ -38,7 +38,11 @@ const webPod = `{"items": [{
 "spec": {"hostname": "www", "serviceAccountName": "sa",
   "containers": [{"name": "web", "image": "docker.io/library/web:latest", "args": ["hunter2", "$(B)$$"],
   "env": [{"name": "A", "value": "hunter2"}, {"name": "B", "valueFrom": {"secretKeyRef": {"name": "env", "key": "B"}}}]}]},
-"status": {"podIPs": [{"ip": "10.42.0.5"}], "containerStatuses": [{"name": "web", "state": {"running": {"startedAt": "1970-01-01T00:00:05Z"}}}]}}]}`
+"status": {"podIPs": [{"ip": "10.42.0.5"}],
+  "containerStatuses": [{"name": "web", "imageID": "sha256:ab", "state": {"running": {"startedAt": "1970-01-01T00:00:05Z"}}}]}}]}`
+
+const webSet = `{"items": [{"metadata": {"name": "web", "namespace": "shop", "labels": {"compose.rookery.io/service": "web"}},
+"spec": {"template": {"spec": {"containers": [{"name": "web"}]}}}}]}`
 
 // fakeAPI serves [webPod]. It allows what a socket may without a grant, and these resources.
 type fakeAPI struct {
@@ -70,6 +74,7 @@ func (a *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	fmt.Fprint(w, cmp.Or(map[string]string{
+		"/apis/apps/v1/namespaces/shop/daemonsets": webSet,
 		"pods": webPod, "pods/web-x/start": `{"unchanged": true}`, "pods/web-x/stop": `{"order": "replaced"}`,
 		"secrets/compose-labels": `{"data": {"k": "c2VjcmV0"}}`,
 		"secrets/env":            `{"data": {"B": "c2VjcmV0"}}`,
@@ -135,10 +140,11 @@ func TestRequests(t *testing.T) {
 		"GET /containers/www/json":                               "200 .*shop-web-1",
 		"POST /containers/www/restart":                           "403 .*-n shop create rolebinding .* shop:sa`",
 		"GET /containers/other/json":                             "404",
-		"GET /containers/shop-web-1/logs?stdout=1&since=1.5":     "200 \x01\x00{6}\x02tw\x01\x00{6}\x01o$",
+		"GET /containers/shop-web-1/logs?stdout=1&since=1.5":     "200 \x01\x00{6}\x03two$",
 		"GET /containers/shop-web-1/logs?stderr=1&until=1.5":     "200 \x02\x00{6}\x04one\n$",
 		"GET /containers/www/logs?stdout=1&since=-62135596800.0": "200 [^n]*tw.*o$",
 		"GET /containers/www/logs?stdout=1&until=253402300799":   "200 [^n]*tw.*o$",
+		"GET /containers/www/logs?stdout=1&timestamps=1":         "200 \x01\x00{6}.1970-01-01T00:00:01.700000000Z two$",
 		"GET /containers/www/logs?stdout=1&since=yesterday":      "400 .*Unix time",
 		"GET /containers/shop-web-1/stats?stream=0":              "200 .*system_cpu_usage",
 		"GET /events?until=1":                                    "200 $",
@@ -219,10 +225,13 @@ func TestChanges(t *testing.T) {
 		if state == "" {
 			return &view{}
 		}
-		c, parts := newInstance(&v1.Pod{}, v1.Container{}), strings.Split(state, ",")
-		c.State, c.status.ContainerID, c.state.Health = container.ContainerState(parts[0]), parts[1], parts[2]
+		c, parts := newInstance(container.Of(&v1.Pod{}, ""), nil, nil), strings.Split(state, ",")
+		c.State, c.Status.ContainerID, c.Health = parts[0], parts[1], parts[2]
+		if c.State == "killed" {
+			c.State, c.Status.State.Terminated = "exited", &v1.ContainerStateTerminated{Reason: "OOMKilled", FinishedAt: metav1.Now()}
+		}
 		for _, verb := range parts[3:] {
-			c.pod.Annotations = map[string]string{podoptions.OrderPrefix: podoptions.Order{ID: verb, Verb: podoptions.Verb(verb)}.String()}
+			c.Pod.Annotations = map[string]string{podoptions.OrderPrefix: podoptions.Order{ID: verb, Verb: podoptions.Verb(verb)}.String()}
 		}
 		return &view{all: []*instance{c}}
 	}
@@ -237,7 +246,8 @@ func TestChanges(t *testing.T) {
 		{"running,1,", "exited,1,,stop", "[die stop]"},
 		{"exited,1,,stop", "exited,1,,stop", "[]"},
 		{"running,1,", "running,2,,restart", "[die start restart]"},
-		{"running,1,", "dead,1,", "[die]"},
+		{"running,1,", "removing,1,", "[die]"},
+		{"running,1,", "killed,1,", "[oom die]"},
 		{"running,1,", "", "[die destroy]"},
 	} {
 		var got []events.Action
@@ -250,61 +260,55 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-func TestAWorkloadWithoutPods(t *testing.T) {
-	for annotations, want := range map[string]string{
-		`"compose.rookery.io/services": "{\"replicas\": 0}"`:                                "",
-		`"compose.rookery.io/services": "{\"replicas\": 1}"`:                                "created",
-		`"compose.rookery.io/services": "{\"replicas\": 1}", "rookery.io/keep-layers": "x"`: "exited",
-	} {
-		var o objects
-		text := `{"items": [{"metadata": {"annotations": {` + annotations + `}},
-			"spec": {"replicas": 0, "template": {"spec": {"containers": [{"name": "app"}]}}}}]}`
-		if err := json.Unmarshal([]byte(text), &o.workloads[0]); err != nil {
-			t.Fatal(err)
-		}
-		got := ""
-		for _, c := range o.instances(&view{}, slog.Default()) {
-			got += string(c.State)
-		}
-		if got != want {
-			t.Errorf("with %s it is %q, want %q", annotations, got, want)
+// viewOf returns the view of objects, which are given as JSON by their list in [objects].
+func viewOf(t *testing.T, items map[string]string) *view {
+	t.Helper()
+	var o objects
+	lists := map[string]any{"pods": &o.pods, "deployments": &o.deployments, "sets": &o.sets, "claims": &o.claims, "services": &o.services}
+	for name, text := range items {
+		if err := json.Unmarshal([]byte(`{"items": [`+text+`]}`), lists[name]); err != nil {
+			t.Fatal(name, err)
 		}
 	}
+	v := &view{}
+	o.addTo(v, slog.Default())
+	v.complete()
+	return v
 }
 
 func TestAGuestIsOnTheNetworksOfItsOwner(t *testing.T) {
-	var o objects
-	if err := json.Unmarshal([]byte(`{"items": [
+	all := viewOf(t, map[string]string{"pods": `
 		{"metadata": {"name": "app", "annotations": {"rookery.io/options": "{\"networkOf\": {\"is\": \"vpn\"}}"}},
 			"spec": {"containers": [{"name": "app"}]}},
-		{"metadata": {"name": "vpn", "labels": {"is": "vpn", "network.rookery.io/proxy": "true"}}, "spec": {"containers": [{"name": "vpn"}]}}
-	]}`), &o.pods); err != nil {
-		t.Fatal(err)
-	}
-	all := o.instances(&view{}, slog.Default())
-	if app := all[0]; !app.isOn("proxy") || app.HostConfig.NetworkMode != "container:"+all[1].ID {
-		t.Errorf("%s is on %v, with the mode %s", app.name, app.networks(), app.HostConfig.NetworkMode)
+		{"metadata": {"name": "vpn", "labels": {"is": "vpn", "network.rookery.io/proxy": "true"}}, "spec": {"containers": [{"name": "vpn"}]}}`,
+	}).all
+	if app := all[0]; !app.isOn("proxy") || app.networkMode != "container:"+all[1].ID {
+		t.Errorf("%s is on %v, with the mode %s", app.Name, app.networks(), app.networkMode)
 	}
 }
 
-func TestACreatedContainerHasTheIDOfItsFirstPod(t *testing.T) {
-	var o objects
-	err := errors.Join(json.Unmarshal([]byte(`{"items": [{"metadata": {"uid": "d", "namespace": "shop", "annotations":
-		{"compose.rookery.io/services": "{\"replicas\": 2}"}}, "spec": {"replicas": 0, "template": {"spec": {"containers": [{"name": "app"}]}}}}]}`), &o.workloads[0]),
-		json.Unmarshal([]byte(`{"items": [{"metadata": {"uid": "set", "ownerReferences": [{"uid": "d", "controller": true}]}}]}`), &o.sets))
-	all := o.instances(&view{}, slog.Default())
-	if err != nil || len(all) != 2 || all[1].ID != replica.ID("shop", "set", 2, "app") {
-		t.Errorf("there are %d containers, or %v", len(all), err)
+// Without its ReplicaSet the ID of a replica is not known. A client would see it destroyed when its pod comes.
+func TestAReplicaWithoutAPodIsShownOnceItHasItsID(t *testing.T) {
+	const deployment = `{"metadata": {"uid": "d", "namespace": "shop"}, "spec": {"replicas": 2, "template": %s}}`
+	const template = `{"spec": {"containers": [{"name": "app"}]}}`
+	items := map[string]string{"deployments": fmt.Sprintf(deployment, template)}
+	if all := viewOf(t, items).all; len(all) != 0 {
+		t.Errorf("there are %d containers", len(all))
+	}
+	items["sets"] = `{"metadata": {"uid": "set", "namespace": "shop", "ownerReferences": [{"uid": "d", "controller": true}]},
+		"spec": {"template": ` + template + `}}`
+	if all := viewOf(t, items).all; len(all) != 2 || all[1].ID != replica.ID("shop", "set", 2, "app") {
+		t.Errorf("there are %d containers, or they have other IDs", len(all))
 	}
 }
 
 func TestSecretLabelsAreRevealedToWhoMayReadThem(t *testing.T) {
 	reference := compose.LabelReference("k", "1")
 	for namespace, want := range map[string]string{"shop": "secret", "other": reference} {
-		c := newInstance(&v1.Pod{Namespace: namespace}, v1.Container{})
-		c.Labels["key"] = reference
-		if err := new(fakeAPI).sidecar(t).revealLabels(t.Context(), []*instance{c}); err != nil || c.Labels["key"] != want {
-			t.Errorf("in %s the label is %q: %v", namespace, c.Labels["key"], err)
+		c := newInstance(container.Of(&v1.Pod{Namespace: namespace}, ""), nil, nil)
+		c.labels["key"] = reference
+		if err := new(fakeAPI).sidecar(t).revealLabels(t.Context(), []*instance{c}); err != nil || c.labels["key"] != want {
+			t.Errorf("in %s the label is %q: %v", namespace, c.labels["key"], err)
 		}
 	}
 }

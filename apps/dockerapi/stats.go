@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/moby/moby/api/types/container"
+	docker "github.com/moby/moby/api/types/container"
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/backoff"
@@ -36,11 +36,11 @@ func (s *server) stats(w http.ResponseWriter, r *http.Request, c *instance) erro
 			}
 			asked = now
 		}
-		stats := container.StatsResponse{ID: c.ID, Name: "/" + c.name, OSType: "linux", Read: time.Now()}
+		stats := docker.StatsResponse{ID: c.ID, Name: "/" + c.Name, OSType: "linux", Read: time.Now()}
 		stats.PreRead = stats.Read.Add(-time.Second)
 		stats.PreCPUStats, stats.CPUStats = s.cpu.count(c.ID, usage.Cpu().AsApproximateFloat64())
-		stats.MemoryStats = container.MemoryStats{
-			Usage: uint64(usage.Memory().Value()), Limit: uint64(cmp.Or(c.memoryLimit(), memory)),
+		stats.MemoryStats = docker.MemoryStats{
+			Usage: uint64(usage.Memory().Value()), Limit: uint64(cmp.Or(c.Spec.Resources.Limits.Memory().Value(), memory)),
 			Stats: map[string]uint64{"inactive_file": 0}, // clients subtract it
 		}
 		err := errors.Join(send(w, stats), flush(w))
@@ -59,14 +59,14 @@ func (s *server) usage(ctx context.Context, c *instance) (*instance, v1.Resource
 			Usage v1.ResourceList
 		}
 	}
-	if c.pod.Name != "" {
-		path := "/apis/metrics.k8s.io/v1beta1/namespaces/" + c.pod.Namespace + "/pods/" + c.pod.Name
+	if c.Pod != nil {
+		path := "/apis/metrics.k8s.io/v1beta1/namespaces/" + c.Namespace + "/pods/" + c.Pod.Name
 		if err := s.cluster.call(ctx, http.MethodGet, path, nil, &metrics); err != nil && codeOf(err) != http.StatusNotFound {
 			return nil, nil, err
 		}
 	}
 	for _, m := range metrics.Containers {
-		if m.Name == c.spec.Name {
+		if m.Name == c.Spec.Name {
 			return c, m.Usage, nil
 		}
 	}
@@ -81,12 +81,12 @@ type counters struct {
 }
 
 type counter struct {
-	container.CPUStats
+	docker.CPUStats
 	at time.Time
 }
 
 // count adds the time since its last call, at a rate in cores.
-func (m *counters) count(id string, cores float64) (before, after container.CPUStats) {
+func (m *counters) count(id string, cores float64) (before, after docker.CPUStats) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.all == nil {

@@ -1,6 +1,7 @@
 package dockerapi
 
 import (
+	"cmp"
 	"io"
 	"net/http"
 	"net/netip"
@@ -8,13 +9,16 @@ import (
 	"slices"
 	"strings"
 
-	dockerspec "github.com/moby/docker-image-spec/specs-go/v1"
-	"github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/system"
 	"golang.org/x/sys/unix"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/api/container"
 )
+
+// logDriver is the one that clients know to be readable.
+const logDriver = "json-file"
 
 func ping(w http.ResponseWriter, _ *http.Request) error {
 	w.Header().Set("Content-Type", "text/plain")
@@ -40,12 +44,12 @@ func info(v *view, _ *http.Request) (any, error) {
 	i := system.Info{
 		ID: idOf(v.own), Name: "rookery", ServerVersion: dockerVersion, OperatingSystem: "Rookery", OSType: "linux",
 		Architecture: runtime.GOARCH, NCPU: runtime.NumCPU(), MemTotal: memory, SystemTime: stamp(metav1.Now()),
-		Containers: len(v.all), Images: len(v.images(nil)), LoggingDriver: "json-file",
+		Containers: len(v.all), Images: len(v.images(nil)), LoggingDriver: logDriver,
 	}
 	for _, c := range v.all {
-		if c.running() {
+		if c.State == container.Running {
 			i.ContainersRunning++
-		} else if c.alive() {
+		} else if c.Up() {
 			i.ContainersPaused++
 		}
 	}
@@ -87,9 +91,9 @@ func inspectNetwork(v *view, r *http.Request) (any, error) {
 	}
 	found := network.Inspect{Network: all[i], Containers: map[string]network.EndpointResource{}}
 	for _, c := range v.all {
-		if e := c.NetworkSettings.Networks[found.Name]; e != nil && c.alive() {
+		if e := c.endpoints[found.Name]; e != nil && c.Up() {
 			found.Containers[c.ID] = network.EndpointResource{
-				Name: c.name, EndpointID: e.EndpointID, IPv4Address: netip.PrefixFrom(e.IPAddress, e.IPPrefixLen),
+				Name: c.Name, EndpointID: e.EndpointID, IPv4Address: netip.PrefixFrom(e.IPAddress, e.IPPrefixLen),
 				IPv6Address: netip.PrefixFrom(e.GlobalIPv6Address, e.GlobalIPv6PrefixLen),
 			}
 		}
@@ -99,30 +103,30 @@ func inspectNetwork(v *view, r *http.Request) (any, error) {
 
 // hasImage takes a name, which may be short, or an ID.
 func (c *instance) hasImage(name string) bool {
-	return abbreviates(name, c.ImageID) || abbreviates("sha256:"+name, c.ImageID) ||
+	return abbreviates(name, c.imageID()) || abbreviates("sha256:"+name, c.imageID()) ||
 		slices.ContainsFunc([]string{"", "docker.io/", "docker.io/library/", "localhost/"}, func(registry string) bool {
-			return c.Image == registry+name || c.Image == registry+name+":latest"
+			return c.Image() == registry+name || c.Image() == registry+name+":latest"
 		})
 }
 
 // images are those that containers have, as far as pods tell of them.
-func (v *view) images(f filters) []image.Summary {
-	all := []image.Summary{}
+func (v *view) images(f filters) []image {
+	all, seen := []image{}, map[string]bool{"": true}
 	for _, c := range v.all {
-		if f.match("reference", c.hasImage) && !slices.ContainsFunc(all, func(i image.Summary) bool { return i.ID == c.ImageID }) {
-			i := image.Summary{ID: c.ImageID, RepoTags: []string{c.Image}, RepoDigests: []string{}, Containers: -1, SharedSize: -1}
-			if strings.Contains(c.status.ImageID, "@") {
-				i.RepoDigests = []string{c.status.ImageID}
+		if id := c.imageID(); !seen[id] && f.match("reference", c.hasImage) && f.isBool("dangling", false) {
+			one := image{ID: id, RepoTags: []string{c.Image()}, RepoDigests: []string{}}
+			if strings.Contains(c.Status.ImageID, "@") {
+				one.RepoDigests = []string{c.Status.ImageID}
 			}
-			all = append(all, i)
+			seen[id], all = true, append(all, one)
 		}
 	}
 	return all
 }
 
 func listImages(v *view, r *http.Request) (any, error) {
-	f, err := filtersOf(r, "reference")
-	return v.images(f), err
+	f, err := filtersOf(r, "reference", "dangling")
+	return v.images(f), cmp.Or(err, f.checkBool("dangling"))
 }
 
 func inspectImage(v *view, r *http.Request) (any, error) {
@@ -134,8 +138,5 @@ func inspectImage(v *view, r *http.Request) (any, error) {
 	if len(found) == 0 {
 		return nil, fail(http.StatusNotFound, "No such image: %s", name)
 	}
-	return image.InspectResponse{
-		ID: found[0].ID, RepoTags: found[0].RepoTags, RepoDigests: found[0].RepoDigests, Os: "linux",
-		Architecture: runtime.GOARCH, Config: &dockerspec.DockerOCIImageConfig{},
-	}, nil
+	return found[0], nil
 }

@@ -14,9 +14,10 @@ func socketRoles() []rbacv1.ClusterRole {
 	return []rbacv1.ClusterRole{
 		{ObjectMeta: metav1.ObjectMeta{Name: carried.SocketRole}, Rules: []rbacv1.PolicyRule{
 			rbac.NewRule("list", "watch").Groups("").Resources("pods", "services").RuleOrDie(),
+			rbac.NewRule("list").Groups("").Resources("persistentvolumeclaims").RuleOrDie(),
 			rbac.NewRule("list").Groups("").Resources("configmaps").Names("compose-project").RuleOrDie(),
 			rbac.NewRule("get").Groups("").Resources("secrets").Names(carried.LabelsSecret).RuleOrDie(),
-			rbac.NewRule("list").Groups("apps").Resources("deployments", "daemonsets").RuleOrDie(),
+			rbac.NewRule("list").Groups("apps").Resources("deployments", "replicasets", "daemonsets").RuleOrDie(),
 			rbac.NewRule("list").Groups("batch").Resources("jobs").RuleOrDie(),
 			rbac.NewRule("get").Groups("").Resources("pods/log").RuleOrDie(),
 			rbac.NewRule("get").Groups("metrics.k8s.io").Resources("pods").RuleOrDie(),

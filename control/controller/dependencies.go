@@ -14,6 +14,7 @@ import (
 	jobutil "k8s.io/kubernetes/pkg/controller/job/util"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica/rerun"
 	"github.com/rundigitalplatform/rookery/api/workloads"
@@ -25,8 +26,6 @@ const (
 	appliedTogether = 30 * time.Second
 	// resumeWait is how long a pod that takes over waits at most. A dependency may be tied to the machine that was lost.
 	resumeWait = time.Minute
-	// crashes is after how many restarts a container that fails again counts as failed.
-	crashes = 5
 	// settling is how long a container without any check has to run to count as healthy. The API drops a second of it.
 	settling = 2 * time.Second
 	// stopped is why a dependency is dismissed that a user has stopped.
@@ -272,31 +271,28 @@ func unschedulable(pod *corev1.Pod) bool {
 }
 
 func ofContainer(d podoptions.Dependency, pod *corev1.Pod, now time.Time) (standing, string) {
-	i := slices.IndexFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == d.Container })
-	if i < 0 {
-		if len(pod.Status.ContainerStatuses) > 0 {
-			return faulted, "it has no such container"
-		}
-		return pending, ""
-	}
-	status, state := pod.Status.ContainerStatuses[i], podoptions.StateOf(pod, d.Container)
+	c := container.Of(pod, d.Container)
 	switch {
-	case state.Pending.Starts():
+	case len(pod.Status.ContainerStatuses) == 0:
 		return pending, ""
-	case d.Condition == podoptions.WhenHealthy && status.Ready && isUnchecked(pod, d.Container) && now.Sub(state.Since).Abs() < settling:
-		return pending, ""
-	case status.State.Waiting != nil && status.State.Waiting.Reason == "ContainerCreating":
-		return pending, "" // its last end was with its machine, and it waits for dependencies of its own
-	case d.Condition == podoptions.WhenStarted && (ptr.Deref(status.Started, false) || state.Final || state.Status == "restarting"),
-		d.Condition == podoptions.WhenHealthy && status.Ready,
-		d.Condition == podoptions.WhenCompleted && state.Final && state.ExitCode == 0:
+	case c.Status.Name == "":
+		return faulted, "it has no such container"
+	}
+	switch c.Progress().Meets(d.Condition) {
+	case container.Met:
+		if d.Condition == podoptions.WhenHealthy && isUnchecked(c) && now.Sub(c.Since).Abs() < settling {
+			return pending, ""
+		}
 		return reached, ""
-	case state.Final:
-		return faulted, fmt.Sprintf("it has exited with %d", state.ExitCode)
-	case d.Condition == podoptions.WhenHealthy && state.Health == "unhealthy":
+	case container.HasEnded:
+		if c.State == container.Created {
+			return faulted, "it was stopped before it ran"
+		}
+		return faulted, fmt.Sprintf("it has exited with %d", c.ExitCode)
+	case container.IsUnhealthy:
 		return faulted, "it is unhealthy"
-	case state.Status == "restarting" && state.ExitCode != 0 && podoptions.Crashes(pod, status) >= crashes:
-		return faulted, fmt.Sprintf("it keeps exiting with %d", state.ExitCode)
+	case container.KeepsCrashing:
+		return faulted, fmt.Sprintf("it keeps exiting with %d", c.ExitCode)
 	}
 	return pending, ""
 }
@@ -308,11 +304,9 @@ func (s dependencies) isSettling(pod *corev1.Pod) bool {
 	})
 }
 
-// isUnchecked tells whether a container is ready as soon as it runs.
-func isUnchecked(pod *corev1.Pod, name string) bool {
-	return podoptions.StateOf(pod, name).Health == "" && slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
-		return c.Name == name && c.ReadinessProbe == nil && c.StartupProbe == nil
-	})
+// isUnchecked reports whether a container is ready as soon as it runs.
+func isUnchecked(c container.Container) bool {
+	return c.Health == "" && c.Spec.ReadinessProbe == nil && c.Spec.StartupProbe == nil
 }
 
 // disrupted tells whether a pod is about to be ended for a reason that is not its own.

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -41,7 +42,8 @@ func unmet(in Input, all []podoptions.Dependency, ranBefore bool) *podoptions.De
 		if d.Kind != "" || m == nil || m.Halted() {
 			continue
 		}
-		if reached, failed := progress(in, d); !reached && !(failed && (d.Optional || ranBefore)) {
+		outcome := progress(in, d.Container).Meets(d.Condition)
+		if outcome != container.Met && !(outcome.Failed() && (d.Optional || ranBefore)) {
 			return &all[i]
 		}
 		if ranBefore && m.Fate == Stays {
@@ -53,19 +55,16 @@ func unmet(in Input, all []podoptions.Dependency, ranBefore bool) *podoptions.De
 	return nil
 }
 
-// progress tells whether a container of the pod has reached a condition, and else whether it has failed to.
-func progress(in Input, d podoptions.Dependency) (reached, failed bool) {
-	m, actual, health := in.Memory[d.Container], Newest(in.Sandbox, d.Container), in.Health[d.Container]
-	if m.OwesStart() {
-		return false, false
+// progress returns how far a container of the pod has come.
+func progress(in Input, name string) container.Progress {
+	m, actual, health := in.Memory[name], Newest(in.Sandbox, name), in.Health[name]
+	end := Ended(in.Sandbox, name, m)
+	return container.Progress{
+		Starting:  m.OwesStart(),
+		Started:   health.Started || actual != nil && actual.State == runtime.Exited,
+		Ready:     health.Ready,
+		Unhealthy: health.CheckFailed,
+		Final:     end != nil && !m.Restarts(in.Pod, spec.Find(in.Pod, name), end),
+		Succeeded: end != nil && end.ExitCode == 0,
 	}
-	end := Ended(in.Sandbox, d.Container, m)
-	over := end != nil && !m.Restarts(in.Pod, spec.Find(in.Pod, d.Container), end)
-	switch d.Condition {
-	case podoptions.WhenCompleted:
-		return over && end.ExitCode == 0, over
-	case podoptions.WhenHealthy:
-		return health.Ready, over || health.CheckFailed
-	}
-	return over || health.Started || actual != nil && actual.State == runtime.Exited, false
 }

@@ -102,6 +102,8 @@ func TestDockerSocket(t *testing.T) {
 	shows("docker stats --no-stream sock-proxy-1", `MiB / `)
 	shows("docker network inspect sock_default", "sock-proxy-1")
 	shows("docker image inspect localhost/busybox:1", "sha256:")
+	shows("docker inspect -f '{{range .Mounts}}{{.Type}} {{.Destination}}{{end}}' sock-cli-1", "^bind /var/run/docker.sock")
+	shows("docker volume ls", "^DRIVER +VOLUME NAME\\s*$")
 	shows("docker inspect neighbour-db-1", "(?i)no such")
 	shows("docker rm -f sock-my_web-1", "is refused")
 	shows("docker restart sock-my_web-1", "rookery:docker-socket-restart")

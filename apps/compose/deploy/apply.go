@@ -32,7 +32,7 @@ func (u *upgrade) write(ctx context.Context, c *change) error {
 	}
 	ctx = context.WithValue(ctx, subjectKey{}, c.path())
 	if c.newPods {
-		c.describe(c.planned.description)
+		c.describe(c.planned.Description)
 	}
 	var err error
 	switch {

@@ -10,21 +10,22 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/internal/pointers"
 )
 
 // Await returns when all containers of these services, or of all, have ended. It calls exited for each that does.
-func (p *Project) Await(ctx context.Context, services []string, exited func(Container)) error {
-	var left map[string]Container // by ID, as last seen
+func (p *Project) Await(ctx context.Context, services []string, exited func(container.Container)) error {
+	var left map[string]container.Container // by ID, as last seen
 	return p.until(ctx, func(s *snapshot) (bool, error) {
-		now := map[string]Container{}
+		now := map[string]container.Container{}
 		for _, c := range s.containers(services) {
 			now[c.ID] = c
 		}
 		if left == nil {
 			left = maps.Clone(now)
 			// Those of earlier calls of `run` have nothing to do with this.
-			if maps.DeleteFunc(left, func(_ string, c Container) bool { return c.OneOff && c.final }); len(left) == 0 {
+			if maps.DeleteFunc(left, func(_ string, c container.Container) bool { return c.OneOff && c.Final }); len(left) == 0 {
 				return false, fmt.Errorf("no containers for project %q: `rookery compose up -d` makes them", p.Name)
 			}
 		}
@@ -33,7 +34,7 @@ func (p *Project) Await(ctx context.Context, services []string, exited func(Cont
 			switch {
 			case !exists:
 				return false, fmt.Errorf("container %s was removed before its exit code was seen", left[id].Name)
-			case c.final || c.State == Restarting || c.State == Exited && !c.pending:
+			case c.Final || c.State == container.Restarting || c.State == container.Exited && !c.Pending:
 				exited(c)
 				delete(left, id)
 			}
@@ -44,38 +45,27 @@ func (p *Project) Await(ctx context.Context, services []string, exited func(Cont
 
 // Attach connects streams to the first process of a container, until that ends or ctx does. It leaves out those that the
 // container does not have. If it has ended with another code than 0, the error is an [*ExitError].
-func (p *Project) Attach(ctx context.Context, c Container, streams Streams) error {
-	stdin, tty := c.Terminal()
+func (p *Project) Attach(ctx context.Context, c container.Container, streams Streams) error {
+	stdin, tty := c.Spec.Stdin, c.Spec.TTY
 	if streams.Tty = tty; !stdin {
 		streams.Stdin = nil
 	}
 	if tty {
 		streams.Stderr = nil
 	}
-	err := p.stream(ctx, c.Pod, "attach", streams, &v1.PodAttachOptions{
-		Container: c.Container, Stdin: streams.Stdin != nil, Stdout: true, Stderr: !tty, TTY: tty,
+	err := p.stream(ctx, c.PodName(), "attach", streams, &v1.PodAttachOptions{
+		Container: c.Spec.Name, Stdin: streams.Stdin != nil, Stdout: true, Stderr: !tty, TTY: tty,
 	})
 	if err != nil {
 		return fmt.Errorf("attach to %s: %w", c.Name, err)
 	}
 	code, began := 0, time.Now()
 	err = p.until(ctx, func(s *snapshot) (bool, error) { // the end of the input ends the streams too
-		now := first(pointers.To(s.containers([]string{c.Service})), func(other *Container) bool { return other.ID == c.ID })
-		if now != nil && now.run == c.run && !now.runs() {
+		now := first(pointers.To(s.containers([]string{c.Service})), func(other *container.Container) bool { return other.ID == c.ID })
+		if now != nil && now.Run == c.Run && !now.Active() {
 			code = now.ExitCode
 		}
-		return now == nil || now.run != c.run || now.State != Running || time.Since(began) > tellAfter, nil
+		return now == nil || now.Run != c.Run || now.State != container.Running || time.Since(began) > tellAfter, nil
 	})
 	return cmp.Or(err, Exit(code))
-}
-
-// Terminal tells whether a container that has a pod takes input, and has a terminal.
-func (c Container) Terminal() (stdin, tty bool) {
-	return c.spec().Stdin, c.spec().TTY
-}
-
-// spec is that of a container which has a pod; empty if the pod lacks it.
-func (c Container) spec() *v1.Container {
-	named := func(spec *v1.Container) bool { return spec.Name == c.Container }
-	return cmp.Or(first(pointers.To(c.pod.Spec.Containers), named), &v1.Container{})
 }

@@ -56,8 +56,8 @@ func isMounted(model *types.Project, source string) bool {
 // checkVolumesHere is an error if a one-off that has to run on this machine shares a claim with a pod of another.
 func (u *upgrade) checkVolumesHere(oneOff *workload) error {
 	for _, w := range filter(u.before.workloads, (*workload).isActive) {
-		peer := cmp.Or(w.pods[0].Spec.NodeName, u.client.LocalPeer) // one that waits can follow
-		for _, volume := range oneOff.template.Spec.Volumes {
+		peer := cmp.Or(w.Pods[0].Spec.NodeName, u.client.LocalPeer) // one that waits can follow
+		for _, volume := range oneOff.Template.Spec.Volumes {
 			if claim := volume.PersistentVolumeClaim; claim != nil && w.mounts(claim.ClaimName) && peer != u.client.LocalPeer {
 				return fmt.Errorf("--volume mounts a path of this machine, and the volume %s is in use on %s: run this "+
 					"there, or "+byPipe, claim.ClaimName, peer, w.Services[0].Service)
@@ -104,7 +104,7 @@ func (u *upgrade) lacking(c *change) (found []compose.Finding) {
 
 // contentAt names the ConfigMap, Secret or claim that a container has at a path; "": it has none there.
 func (w *workload) contentAt(container, target string) string {
-	spec := w.template.Spec
+	spec := w.Template.Spec
 	i := slices.IndexFunc(spec.Containers, func(c v1.Container) bool { return c.Name == container })
 	if i < 0 {
 		return ""

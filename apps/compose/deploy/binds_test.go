@@ -25,8 +25,8 @@ func TestRunWritesToTheDirectoryOfThisMachine(t *testing.T) {
 	u.fails(runOn("b"), "the volume data is in use on a")
 	u.must(runOn("a"))
 	pod := u.look().oneOffs[0]
-	if !pod.writesIn(u.dir+"/backup") || !strings.Contains(jsonOf(pod.template.Spec.Affinity), `"values":["a"]`) {
-		t.Errorf("the pod is %s", jsonOf(pod.template.Spec))
+	if !pod.writesIn(u.dir+"/backup") || !strings.Contains(jsonOf(pod.Template.Spec.Affinity), `"values":["a"]`) {
+		t.Errorf("the pod is %s", jsonOf(pod.Template.Spec))
 	}
 }
 

@@ -53,7 +53,7 @@ func (p *Project) borrows(claim *v1.PersistentVolumeClaim) bool {
 
 // hasFolder tells whether a workload has the folder of another project's claim, through that or on its machine.
 func (w *workload) hasFolder(claim, path string) bool {
-	return mounts(w.template.Spec, claim) || folder.Binds(&v1.Pod{Spec: w.template.Spec}, path)
+	return mounts(w.Template.Spec, claim) || folder.Binds(&v1.Pod{Spec: w.Template.Spec}, path)
 }
 
 // borrowFolders has the claims of other projects lent to this one, and their folders attached.

@@ -95,7 +95,7 @@ func (u *upgrade) settle() error {
 		}) {
 			c.action = replace
 		}
-		if c.running == nil || c.action == replace || c.running.kind == kindJob {
+		if c.running == nil || c.action == replace || c.running.Kind == kindJob {
 			continue
 		}
 		// A changed template is not enough: pods of an earlier one may still run, as after a rollback.
@@ -108,13 +108,13 @@ func (u *upgrade) settle() error {
 	}
 	// A Job prepares something for those that wait for it, also for another Job, which comes later in the plan.
 	for _, c := range slices.Backward(changes) {
-		if c.running == nil || c.running.kind != kindJob {
+		if c.running == nil || c.running.Kind != kindJob {
 			continue
 		}
 		awaited := slices.ContainsFunc(changes, func(other *change) bool {
 			return other.newPods && other.planned.dependsOn(c.planned)
 		})
-		again := c.running.view.Failure != "" || c.running.stopped || awaited && c.running.finished
+		again := c.running.View.Failure != "" || c.running.Stopped || awaited && c.running.Finished
 		if recreate(c.planned) {
 			c.action, c.newPods = replace, true
 		} else if again && !c.newPods && !u.options.NoStart {

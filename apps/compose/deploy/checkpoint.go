@@ -37,8 +37,8 @@ func (u *upgrade) arm(ctx context.Context) error {
 		all = filter(all, func(w *workload) bool { return w.key() != c.key() })
 	}
 	var covered []checkpoint.Workload
-	for _, w := range filter(all, func(w *workload) bool { return w.kind != kindPod }) {
-		covered = append(covered, checkpoint.Workload{Namespace: u.Namespace, Kind: w.kind, Name: w.Name})
+	for _, w := range filter(all, func(w *workload) bool { return w.Kind != kindPod }) {
+		covered = append(covered, checkpoint.Workload{Namespace: u.Namespace, Kind: w.Kind, Name: w.Name})
 	}
 	name := time.Now().UTC().Format("up-20060102-150405-") + strings.ToLower(rand.Text()[:5])
 	client, starting := checkpoint.ClientOf(u.api, u.dynamic), filter(u.changes, starts)
@@ -68,13 +68,13 @@ func (u *upgrade) arm(ctx context.Context) error {
 
 // hasData tells whether the planned workload mounts a claim, or links a workload whose data goes back with it.
 func (c *change) hasData() bool {
-	return len(health.Claims(&c.planned.template.Spec)) > 0 || len(replica.Claims(c.planned)) > 0 ||
-		len(checkpoint.Links(c.planned.template.Annotations)) > 0
+	return len(health.Claims(&c.planned.Template.Spec)) > 0 || len(replica.Claims(c.planned)) > 0 ||
+		len(checkpoint.Links(c.planned.Template.Annotations)) > 0
 }
 
 // irreversible tells whether a change deletes the workload that runs its services, and so the version to go back to.
 func (u *upgrade) irreversible(c *change) bool {
-	return c.action == replace && c.planned.kind != kindJob ||
+	return c.action == replace && c.planned.Kind != kindJob ||
 		slices.ContainsFunc(u.leaving, func(w *workload) bool { return w.runsAny(c.planned.serviceNames()) })
 }
 

@@ -128,12 +128,12 @@ func (u *upgrade) refuseCopiesInUse() {
 
 // writesIn tells whether a workload has a writable mount of this path of its machine, or of one below it.
 func (w *workload) writesIn(dir string) bool {
-	for _, volume := range w.template.Spec.Volumes {
+	for _, volume := range w.Template.Spec.Volumes {
 		if volume.HostPath == nil || !strings.HasPrefix(volume.HostPath.Path+"/", dir+"/") {
 			continue
 		}
 		writable := func(mount v1.VolumeMount) bool { return mount.Name == volume.Name && !mount.ReadOnly }
-		if slices.ContainsFunc(w.template.Spec.Containers, func(c v1.Container) bool {
+		if slices.ContainsFunc(w.Template.Spec.Containers, func(c v1.Container) bool {
 			return slices.ContainsFunc(c.VolumeMounts, writable)
 		}) {
 			return true

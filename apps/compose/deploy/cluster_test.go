@@ -30,6 +30,7 @@ import (
 	"k8s.io/kubernetes/pkg/serviceaccount"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/apps/compose/load"
 	"github.com/rundigitalplatform/rookery/control/apiserver"
@@ -169,7 +170,7 @@ func play(pod *v1.Pod) {
 		order, args := podoptions.OrderOf(pod, c.Name), c.Args
 		if order.Verb == podoptions.VerbStart || order.Verb == podoptions.VerbRestart {
 			status.ContainerID += order.ID
-		} else if status.ContainerID = cmp.Or(statusOf(before, c.Name).ContainerID, status.ContainerID); order.Verb.Stops() {
+		} else if status.ContainerID = cmp.Or(container.StatusOf(before, c.Name).ContainerID, status.ContainerID); order.Verb.Stops() {
 			args = []string{"exit", "143"}
 		}
 		report := podoptions.Report{Order: order.ID, Paused: order.Verb == podoptions.VerbPause}
@@ -340,7 +341,7 @@ func (u *user) ids() map[string]string {
 	ids := map[string]string{}
 	for _, c := range u.look().containers(nil) {
 		ids[c.Service] += c.ID
-		ids[runOf+c.Service] += c.run
+		ids[runOf+c.Service] += c.Run
 	}
 	return ids
 }

@@ -10,10 +10,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/confinement"
-	"github.com/rundigitalplatform/rookery/api/replica/containernames"
+	"github.com/rundigitalplatform/rookery/api/container"
 )
-
-type named = containernames.Container
 
 // nameCheck refuses to start a container whose name another service has, running or stopped, as Docker does. Names are
 // unique among the administrators' projects. Those of a namespace that was given to users are unique within it, so that
@@ -21,14 +19,14 @@ type named = containernames.Container
 type nameCheck struct {
 	project *Project
 	// own are the project's containers once the verb is done, and starting those of them that it starts.
-	own, starting []named
+	own, starting []container.Named
 	// orphans are the workloads that --remove-orphans would remove.
 	orphans []key
 }
 
-func namesOf(workloads ...*workload) (all []named) {
+func namesOf(workloads ...*workload) (all []container.Named) {
 	for _, w := range workloads {
-		all = append(all, containernames.Of(w.project, w.kind, w)...)
+		all = append(all, container.NamesOf(w.Project, w.Kind, w)...)
 	}
 	return all
 }
@@ -45,7 +43,7 @@ func (u *upgrade) checkNames(ctx context.Context) ([]compose.Finding, error) {
 		check.own, replaced = append(check.own, next...), append(replaced, c.key())
 		if c.running != nil && c.running.isActive() {
 			has := namesOf(c.running)
-			next = filter(next, func(n named) bool { return !slices.Contains(has, n) })
+			next = filter(next, func(n container.Named) bool { return !slices.Contains(has, n) })
 		}
 		check.starting = append(check.starting, next...)
 	}
@@ -61,7 +59,7 @@ func (u *upgrade) checkNames(ctx context.Context) ([]compose.Finding, error) {
 }
 
 // checkStart is the check of a verb that has no files. starting may have a one-off container that s lacks.
-func (p *Project) checkStart(ctx context.Context, s *snapshot, starting []named) error {
+func (p *Project) checkStart(ctx context.Context, s *snapshot, starting []container.Named) error {
 	own := namesOf(slices.Concat(s.workloads, s.oneOffs)...)
 	found, err := nameCheck{project: p, own: own, starting: starting}.refusals(ctx)
 	if err != nil {
@@ -79,7 +77,7 @@ func (p *Project) checkRunName(ctx context.Context, o RunOptions) error {
 	if err != nil {
 		return err
 	}
-	return p.checkStart(ctx, s, []named{{Name: o.Name, Service: o.Service.Name}})
+	return p.checkStart(ctx, s, []container.Named{{Name: o.Name, Service: o.Service.Name}})
 }
 
 func (c nameCheck) refusals(ctx context.Context) (found []compose.Finding, _ error) {
@@ -92,7 +90,7 @@ func (c nameCheck) refusals(ctx context.Context) (found []compose.Finding, _ err
 	}
 	holders := slices.Concat(c.own, rivals)
 	for _, n := range c.starting {
-		if i := slices.IndexFunc(holders, func(h named) bool { return h.Name == n.Name && h != n }); i >= 0 {
+		if i := slices.IndexFunc(holders, func(h container.Named) bool { return h.Name == n.Name && h != n }); i >= 0 {
 			found = append(found, refusal(servicePath(n.Service), "the container name %q is in use by %s", n.Name, c.explain(holders[i])))
 		}
 	}
@@ -100,7 +98,7 @@ func (c nameCheck) refusals(ctx context.Context) (found []compose.Finding, _ err
 }
 
 // explain says who has a name, and how it is freed.
-func (c nameCheck) explain(holder named) string {
+func (c nameCheck) explain(holder container.Named) string {
 	switch {
 	case holder.Namespace != c.project.Namespace:
 		return fmt.Sprintf("service %s of project %s: choose another name, or remove that project's containers with "+
@@ -117,14 +115,14 @@ func (c nameCheck) explain(holder named) string {
 }
 
 // rivals are the containers of other projects that have one of the starting names, and count against this project.
-func (c nameCheck) rivals(ctx context.Context) (rivals []named, _ error) {
+func (c nameCheck) rivals(ctx context.Context) (rivals []container.Named, _ error) {
 	others, err := c.project.othersNames(ctx)
 	if err != nil {
 		return nil, err
 	}
 	delegated := map[string]bool{}
 	for _, other := range others {
-		if !slices.ContainsFunc(c.starting, func(n named) bool { return n.Name == other.Name }) {
+		if !slices.ContainsFunc(c.starting, func(n container.Named) bool { return n.Name == other.Name }) {
 			continue
 		}
 		for _, namespace := range []string{c.project.Namespace, other.Namespace} {
@@ -142,7 +140,7 @@ func (c nameCheck) rivals(ctx context.Context) (rivals []named, _ error) {
 }
 
 // othersNames are the containers of all other projects.
-func (p *Project) othersNames(ctx context.Context) (all []named, _ error) {
+func (p *Project) othersNames(ctx context.Context) (all []container.Named, _ error) {
 	others := metav1.ListOptions{LabelSelector: compose.ProjectLabel, FieldSelector: "metadata.name=" + recordName}
 	records, err := p.api.CoreV1().ConfigMaps(metav1.NamespaceAll).List(ctx, others)
 	if err != nil {
@@ -155,7 +153,7 @@ func (p *Project) othersNames(ctx context.Context) (all []named, _ error) {
 	others.FieldSelector = "metadata.namespace!=" + p.Namespace
 	for _, kind := range append(workloadKinds(), kindPod) {
 		if kind == kindPod {
-			others.LabelSelector = oneOffLabel
+			others.LabelSelector = container.OneOffLabel
 		}
 		list, err := p.resource(kind, metav1.NamespaceAll).List(ctx, others)
 		if err != nil {
@@ -163,7 +161,7 @@ func (p *Project) othersNames(ctx context.Context) (all []named, _ error) {
 		}
 		for _, o := range list.Items {
 			if project, known := projects[o.GetNamespace()]; known {
-				all = append(all, containernames.Of(project, kind, &o)...)
+				all = append(all, container.NamesOf(project, kind, &o)...)
 			}
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/api/container"
 )
 
 func serviceNamed(service, container string) string {
@@ -80,8 +82,8 @@ func TestANameThatRunsTwiceIsNotStartedAgain(t *testing.T) {
 	u, file := newUser(t, "twice-old"), serviceNamed("database", "twice_db")
 	u.must(u.up("services: {database: {image: a, container_name: twice_db}, postgres: {image: a}}", UpOptions{}))
 	u.must(u.do(func(ctx context.Context, p *Project) error {
-		d := description{Services: []member{{Service: "postgres", Container: "postgres", ContainerName: "twice_db"}}, Replicas: 1}
-		return p.patch(ctx, key{kindDeployment, "postgres"}, jsonOf(d), "metadata", "annotations", servicesAnnotation)
+		d := container.Description{Services: []container.Member{{Service: "postgres", Container: "postgres", ContainerName: "twice_db"}}, Replicas: 1}
+		return p.patch(ctx, key{kindDeployment, "postgres"}, jsonOf(d), "metadata", "annotations", container.DescriptionAnnotation)
 	}))
 	u.must(u.up(file, UpOptions{}))
 	u.wantStates("database running, postgres running")

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/api/carried"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/apps/compose/filecopy"
 	"github.com/rundigitalplatform/rookery/volume/files/archive"
@@ -57,7 +58,7 @@ func (p *Project) CopyOut(ctx context.Context, service string, o CopyOptions) er
 
 // CopyIn is [Project.CopyOut] the other way.
 func (p *Project) CopyIn(ctx context.Context, service string, o CopyOptions) error {
-	explain := func(err error, c Container) error {
+	explain := func(err error, c container.Container) error {
 		return copyError(err, c, fmt.Sprintf("tar -cf - FILES | "+byRun+"-xpf - -C DIRECTORY", service),
 			fmt.Sprintf("%q %.12s:%q", o.Source, c.ID, o.Destination))
 	}
@@ -71,11 +72,11 @@ func (p *Project) CopyIn(ctx context.Context, service string, o CopyOptions) err
 	if err != nil {
 		return err
 	}
-	others := filter(all, func(c Container) bool {
-		return o.Index == 0 && c.Pod != first.Pod && c.State != Removing && (!c.OneOff || o.All && c.State == Running)
+	others := filter(all, func(c container.Container) bool {
+		return o.Index == 0 && c.PodName() != first.PodName() && c.State != container.Removing && (!c.OneOff || o.All && c.State == container.Running)
 	})
-	for _, c := range append([]Container{first}, others...) {
-		if c.State != Running {
+	for _, c := range append([]container.Container{first}, others...) {
+		if c.State != container.Running {
 			p.warn(servicePath(service), "container %s is %s, and gets no copy", c.Name, c.State)
 			continue
 		}
@@ -94,7 +95,7 @@ const byRun = "rookery compose run --rm -T --no-deps --entrypoint tar %s "
 var errNoTools = errors.New("its peer cannot supply one: a security policy forbids it")
 
 // copyError adds the command that works where `cp` cannot: a pipeline with `run`, or these arguments of `podman cp`.
-func copyError(err error, c Container, pipeline, podman string) error {
+func copyError(err error, c container.Container, pipeline, podman string) error {
 	switch {
 	case err == nil:
 		return nil
@@ -113,12 +114,12 @@ func copyError(err error, c Container, pipeline, podman string) error {
 // tarIn is a [filecopy.Container].
 type tarIn struct {
 	project *Project
-	Container
+	container.Container
 	tools []string // what comes before each command
 }
 
 // tarIn uses the peer's tools if they start, and else the image's. Any other failure recurs with the next command.
-func (p *Project) tarIn(ctx context.Context, c Container) tarIn {
+func (p *Project) tarIn(ctx context.Context, c container.Container) tarIn {
 	t := tarIn{p, c, []string{carried.FileTools}}
 	if works, err := t.Test(ctx, "-d", "/"); err != nil || !works {
 		t.tools = nil
@@ -162,8 +163,8 @@ func (t tarIn) Tar(ctx context.Context, stdin io.Reader, stdout io.Writer, args 
 func (t tarIn) run(ctx context.Context, streams Streams, command ...string) (code int, said string, _ error) {
 	var stderr strings.Builder
 	streams.Stderr = &stderr
-	o := podoptions.Exec{Env: []string{"LC_ALL=C", "GOMAXPROCS=1"}}   // threads count towards pids_limit
-	if uid, _ := t.user(); uid != 0 && podoptions.HasRoot(t.spec()) { // as in Docker, a copy reaches all files
+	o := podoptions.Exec{Env: []string{"LC_ALL=C", "GOMAXPROCS=1"}}  // threads count towards pids_limit
+	if uid, _ := t.user(); uid != 0 && podoptions.HasRoot(&t.Spec) { // as in Docker, a copy reaches all files
 		o.User = "0"
 	}
 	err := t.project.Exec(ctx, t.Container, slices.Concat(t.tools, command), o, streams)
@@ -187,13 +188,13 @@ func (t tarIn) hasEnded(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, tellAfter)
 	defer cancel()
 	return t.project.until(ctx, func(s *snapshot) (bool, error) {
-		return !slices.ContainsFunc(s.containers(nil), func(c Container) bool { return c.ID == t.ID && c.State == Running }), nil
+		return !slices.ContainsFunc(s.containers(nil), func(c container.Container) bool { return c.ID == t.ID && c.State == container.Running }), nil
 	}) == nil
 }
 
 // user is that of the container's first process.
 func (t tarIn) user() (uid, gid int) {
-	if user := statusOf(t.pod, t.Container.Container).User; user != nil && user.Linux != nil {
+	if user := t.Status.User; user != nil && user.Linux != nil {
 		return int(user.Linux.UID), int(user.Linux.GID)
 	}
 	return 0, 0

@@ -16,7 +16,7 @@ func (c *change) keepStopped() error {
 // leaveStopped has [UpOptions.NoStart] replace the workloads that it recreates. An update would start their new pods.
 func (u *upgrade) leaveStopped() error {
 	for _, c := range u.changes {
-		if u.options.NoStart && c.newPods && c.running != nil && !c.running.stopped {
+		if u.options.NoStart && c.newPods && c.running != nil && !c.running.Stopped {
 			c.action = replace
 			if err := c.keepStopped(); err != nil {
 				return err
@@ -34,7 +34,7 @@ func (u *upgrade) awaitCreated(ctx context.Context) error {
 	return u.until(ctx, func(s *snapshot) (bool, error) {
 		return !slices.ContainsFunc(u.changes, func(c *change) bool {
 			w := s.workload(c.key())
-			return c.newPods && w != nil && w.kind == kindDeployment && !w.view.Observed
+			return c.newPods && w != nil && w.Kind == kindDeployment && !w.View.Observed
 		}), nil
 	})
 }

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
@@ -20,23 +21,23 @@ func (t *starter) checkDependencies(ctx context.Context, s *snapshot, w *workloa
 		return err
 	}
 	free := true // of those that are started with it
-	for _, m := range filter(w.Services, func(m member) bool { return t.starts(Container{Service: m.Service}) }) {
+	for _, m := range filter(w.Services, func(m container.Member) bool { return t.starts(container.Container{Service: m.Service}) }) {
 		for service, d := range m.DependsOn {
 			other := s.running(service)
-			if other == nil || w.view.Wanted == 0 || !slices.Contains(t.keys, other.key()) && (t.alone || !w.waits()) {
+			if other == nil || w.View.Wanted == 0 || !slices.Contains(t.keys, other.key()) && (t.alone || !w.waits()) {
 				continue
 			}
 			met, err := other.meets(service, d.Condition)
 			if err != nil && !d.Optional {
 				return fmt.Errorf("dependency failed to start: %w", err)
 			}
-			if !met && err == nil && d.Condition != composetypes.ServiceConditionStarted && !other.stopped {
-				t.pending = append(t.pending, other.firstName())
+			if !met && err == nil && d.Condition != composetypes.ServiceConditionStarted && !other.Stopped {
+				t.pending = append(t.pending, other.FirstName())
 			}
 			free = free && (met || err != nil || other == w)
 		}
 	}
-	for _, pod := range w.current {
+	for _, pod := range w.Current {
 		if t.alone && free && podoptions.Gated(&pod.Spec) {
 			_, err := t.api.CoreV1().Pods(t.Namespace).Patch(ctx, pod.Name, types.StrategicMergePatchType,
 				[]byte(podoptions.LiftGate), metav1.PatchOptions{FieldManager: patcher})
@@ -50,43 +51,45 @@ func (t *starter) checkDependencies(ctx context.Context, s *snapshot, w *workloa
 
 // waits tells whether a container of the workload has yet to start.
 func (w *workload) waits() bool {
-	return slices.ContainsFunc(w.currentContainers(), func(c Container) bool { return c.State == Created || c.pending })
+	return slices.ContainsFunc(w.CurrentContainers(), func(c container.Container) bool { return c.State == container.Created || c.Pending })
 }
 
 // meets tells whether one of the workload's services has reached a condition of depends_on, or fails if it never will.
 func (w *workload) meets(service, condition string) (bool, error) {
-	if w.kind == kindJob && condition == composetypes.ServiceConditionCompletedSuccessfully {
-		if w.view.Failure != "" {
+	if w.Kind == kindJob && condition == composetypes.ServiceConditionCompletedSuccessfully {
+		if w.View.Failure != "" {
 			return false, notCompleted(w, service)
 		}
-		return w.finished, nil
+		return w.Finished, nil
 	}
-	met := len(w.current) >= int(w.view.Wanted)
+	met, awaited := len(w.Current) >= int(w.View.Wanted), conditionOf(condition)
 	for _, c := range w.currentOf(service) {
-		if c.pending {
-			return false, nil
-		}
-		switch condition {
-		case composetypes.ServiceConditionHealthy:
-			if err := c.failure(); err != nil {
-				return false, err
-			}
-			met = met && c.State == Running && (c.Health == "" || c.Health == healthy)
-		case composetypes.ServiceConditionCompletedSuccessfully:
-			if c.final && c.ExitCode != 0 {
-				return false, notCompleted(w, service)
-			}
-			met = met && c.final
+		switch outcome := c.Progress().Meets(awaited); {
+		case !outcome.Failed():
+			met = met && outcome == container.Met
+		case awaited == podoptions.WhenCompleted:
+			return false, notCompleted(w, service)
 		default:
-			met = met && c.State != Created
+			return false, failure(c)
 		}
 	}
 	return met, nil
 }
 
+// conditionOf translates a condition of depends_on.
+func conditionOf(condition string) podoptions.Condition {
+	switch condition {
+	case composetypes.ServiceConditionHealthy:
+		return podoptions.WhenHealthy
+	case composetypes.ServiceConditionCompletedSuccessfully:
+		return podoptions.WhenCompleted
+	}
+	return podoptions.WhenStarted
+}
+
 func notCompleted(w *workload, service string) error {
-	why := w.view.Failure
-	for _, c := range w.currentContainers() {
+	why := w.View.Failure
+	for _, c := range w.CurrentContainers() {
 		if c.Service == service && c.ExitCode != 0 {
 			why = fmt.Sprintf("exit %d", c.ExitCode)
 		}

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 )
 
 // Objects are those of a plan as `up` applies them, in that order: with the project's record, and with the names and
@@ -41,25 +42,25 @@ func describe(o *object, model *types.Project, plan *compose.Plan) error {
 	if err != nil {
 		return err
 	}
-	d := description{Replicas: w.view.Wanted}
+	d := container.Description{Replicas: w.View.Wanted}
 	for _, s := range plan.Services {
 		if (key{s.Kind, s.Workload}) == w.key() {
 			d.Services = append(d.Services, newMember(model.Services[s.Name], s.Container))
 		}
 	}
-	if w.kind == kindJob {
+	if w.Kind == kindJob {
 		d.Hash = fmt.Sprintf("%.8x", sha256.Sum256([]byte(jsonOf(o.Object["spec"]))))
 	}
-	return unstructured.SetNestedField(o.Object, jsonOf(d), "metadata", "annotations", servicesAnnotation)
+	return unstructured.SetNestedField(o.Object, jsonOf(d), "metadata", "annotations", container.DescriptionAnnotation)
 }
 
-func newMember(service types.ServiceConfig, container string) member {
-	m := member{
-		Service: service.Name, Container: container, ContainerName: service.ContainerName, DependsOn: map[string]dependency{},
+func newMember(service types.ServiceConfig, name string) container.Member {
+	m := container.Member{
+		Service: service.Name, Container: name, ContainerName: service.ContainerName, DependsOn: map[string]container.Dependency{},
 		ConfigHash: ConfigHash(service),
 	}
-	for name, d := range service.DependsOn {
-		m.DependsOn[name] = dependency{Condition: d.Condition, Optional: !d.Required, Restart: d.Restart}
+	for other, d := range service.DependsOn {
+		m.DependsOn[other] = container.Dependency{Condition: d.Condition, Optional: !d.Required, Restart: d.Restart}
 	}
 	return m
 }
@@ -70,12 +71,12 @@ func jsonOf(value any) string {
 	return string(text)
 }
 
-// withHashesOf returns the description with the ConfigHash that each service has in another workload. Files that are
+// withHashesOf returns a description with the ConfigHash that each service has in another workload. Files that are
 // unpacked anew for each run have other paths each time, which is no difference.
-func (d description) withHashesOf(other *workload) description {
+func withHashesOf(d container.Description, other *workload) container.Description {
 	d.Services = slices.Clone(d.Services)
 	for i, m := range d.Services {
-		if j := slices.IndexFunc(other.Services, func(o member) bool { return o.Service == m.Service }); j >= 0 {
+		if j := slices.IndexFunc(other.Services, func(o container.Member) bool { return o.Service == m.Service }); j >= 0 {
 			d.Services[i].ConfigHash = other.Services[j].ConfigHash
 		}
 	}
@@ -83,8 +84,8 @@ func (d description) withHashesOf(other *workload) description {
 }
 
 // describe gives the wanted workload another description.
-func (c *change) describe(d description) {
+func (c *change) describe(d container.Description) {
 	annotations := c.want.GetAnnotations()
-	annotations[servicesAnnotation] = jsonOf(d)
+	annotations[container.DescriptionAnnotation] = jsonOf(d)
 	c.want.SetAnnotations(annotations)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/apps/compose/binds"
 	"github.com/rundigitalplatform/rookery/apps/compose/filecopy"
@@ -35,9 +36,9 @@ func (c Client) Resolver(model *types.Project) (func(path string) (string, error
 }
 
 // running returns the replicas of a service that run. Without any, the error is [ErrNotRunning].
-func (d Development) running(ctx context.Context, service string) ([]Container, error) {
+func (d Development) running(ctx context.Context, service string) ([]container.Container, error) {
 	all, err := d.Project.Containers(ctx, []string{service})
-	all = filter(all, func(c Container) bool { return !c.OneOff && c.State == Running })
+	all = filter(all, func(c container.Container) bool { return !c.OneOff && c.State == container.Running })
 	if err == nil && len(all) == 0 {
 		err = fmt.Errorf("service %q %w", service, ErrNotRunning)
 	}
@@ -82,7 +83,7 @@ func (d Development) Exec(ctx context.Context, service string, hook types.Servic
 	}
 	variables := hook.Environment.Resolve(d.Model.Environment.Resolve).ToMapping().Values()
 	o := podoptions.Exec{User: hook.User, WorkDir: hook.WorkingDir, Env: variables}
-	return each(all, func(_ int, c Container) error {
+	return each(all, func(_ int, c container.Container) error {
 		return d.Project.Exec(ctx, c, hook.Command, o, Streams{Stdout: d.Stdout, Stderr: d.Stderr})
 	})
 }

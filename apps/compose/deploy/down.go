@@ -87,7 +87,7 @@ func (o DownOptions) choose(s *snapshot) []*workload {
 		case len(o.Services) > 0:
 			return w.runsAny(o.Services)
 		}
-		return o.Model == nil || w.kind == kindPod || w.runsAny(o.Model.ServiceNames())
+		return o.Model == nil || w.Kind == kindPod || w.runsAny(o.Model.ServiceNames())
 	}
 	chosen := filter(s.workloads, goes)
 	if len(o.Services) > 0 && o.Model == nil {
@@ -120,7 +120,7 @@ func (o DownOptions) hasVolume(claim *v1.PersistentVolumeClaim, leaving []*workl
 func (p *Project) warnOfStaying(staying []*workload, model *types.Project) {
 	p.warnOfOrphans(filter(staying, func(w *workload) bool { return isOrphan(w, model) }))
 	for _, w := range staying {
-		if service, found := model.DisabledServices[w.Services[0].Service]; found && w.kind != kindPod {
+		if service, found := model.DisabledServices[w.Services[0].Service]; found && w.Kind != kindPod {
 			p.note(servicePath(service.Name), "stays, since its profile is not enabled: add --profile %s",
 				strings.Join(service.Profiles, " or "))
 		}
@@ -153,7 +153,7 @@ func (p *Project) stopAndRemove(ctx context.Context, all []*workload, grace *int
 
 // discard deletes workloads, and returns when their pods are gone.
 func (p *Project) discard(ctx context.Context, all []*workload) error {
-	if err := each(all, func(_ int, w *workload) error { return p.delete(ctx, w.kind, w, nil) }); err != nil {
+	if err := each(all, func(_ int, w *workload) error { return p.delete(ctx, w.Kind, w, nil) }); err != nil {
 		return err
 	}
 	return p.collect(ctx)
@@ -192,7 +192,7 @@ func (p *Project) collect(ctx context.Context) error {
 func (p *Project) sweep(ctx context.Context, live inventory, staying []*workload) error {
 	var specs string
 	for _, w := range staying {
-		specs += jsonOf(w.template.Spec)
+		specs += jsonOf(w.Template.Spec)
 	}
 	unneeded := filter(live.of(supportKinds()...), func(o *object) bool {
 		switch {

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/apps/compose/fill"
 	"github.com/rundigitalplatform/rookery/apps/compose/survey"
 	"github.com/rundigitalplatform/rookery/apps/compose/translate"
@@ -57,7 +58,7 @@ func (p *Project) WarnOfEdits(ctx context.Context, model *types.Project, service
 			return err
 		}
 		for _, m := range running.Services {
-			if paths := editedMounts(running.template.Spec, planned.template.Spec, m.Container); len(paths) > 0 {
+			if paths := editedMounts(running.Template.Spec, planned.Template.Spec, m.Container); len(paths) > 0 {
 				p.warn(servicePath(m.Service), "still has %s as it was at the last `up`: run `rookery compose up -d %s` to "+
 					"send what was edited", strings.Join(paths, ", "), m.Service)
 			}
@@ -67,7 +68,7 @@ func (p *Project) WarnOfEdits(ctx context.Context, model *types.Project, service
 }
 
 func mountsContent(w *workload) bool {
-	return slices.ContainsFunc(w.Services, func(m member) bool { return len(contentMounts(w.template.Spec, m.Container)) > 0 })
+	return slices.ContainsFunc(w.Services, func(m container.Member) bool { return len(contentMounts(w.Template.Spec, m.Container)) > 0 })
 }
 
 // editedMounts are the paths at which a container is to get another ConfigMap or Secret than it has.

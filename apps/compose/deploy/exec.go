@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/remotecommand"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/execwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
@@ -48,15 +49,15 @@ func Exit(code int) error {
 }
 
 // Exec runs a command in a container. If that fails, the error is an [*ExitError].
-func (p *Project) Exec(ctx context.Context, c Container, command []string, o podoptions.Exec, streams Streams) error {
+func (p *Project) Exec(ctx context.Context, c container.Container, command []string, o podoptions.Exec, streams Streams) error {
 	if err := o.Validate(); err != nil || p.client.DryRun {
 		return err
 	}
 	if streams.Tty {
 		streams.Stderr = nil
 	}
-	err := p.stream(ctx, c.Pod, "exec", streams, &v1.PodExecOptions{
-		Container: c.Container, Command: o.Command(command),
+	err := p.stream(ctx, c.PodName(), "exec", streams, &v1.PodExecOptions{
+		Container: c.Spec.Name, Command: o.Command(command),
 		Stdin: streams.Stdin != nil, Stdout: streams.Stdout != nil, Stderr: streams.Stderr != nil, TTY: streams.Tty,
 	})
 	return execError(err, fmt.Sprintf("run %s in %s", command[0], c.Name))
@@ -83,12 +84,12 @@ func execError(err error, doing string) error {
 }
 
 // ExecDetached starts a command in a container, and does not wait for it. The container needs a shell for that.
-func (p *Project) ExecDetached(ctx context.Context, c Container, command []string, o podoptions.Exec) error {
+func (p *Project) ExecDetached(ctx context.Context, c container.Container, command []string, o podoptions.Exec) error {
 	const script = `command -v "$1" >/dev/null || { echo "$1: not found"; exit 127; }; "$@" </dev/null >/dev/null 2>&1 &`
 	return p.shell(ctx, c, o, script, command...)
 }
 
-func (p *Project) shell(ctx context.Context, c Container, o podoptions.Exec, script string, args ...string) error {
+func (p *Project) shell(ctx context.Context, c container.Container, o podoptions.Exec, script string, args ...string) error {
 	var out bytes.Buffer
 	command := append([]string{"sh", "-c", "exec 2>&1; " + script, "sh"}, args...)
 	err := p.Exec(ctx, c, command, o, Streams{Stdout: &out})

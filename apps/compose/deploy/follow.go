@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
@@ -58,31 +59,31 @@ func (f *follower) step(ctx context.Context, s *snapshot) (done bool) {
 		f.options.Begin(all)
 	}
 	for _, c := range all {
-		if !f.begun && f.old == nil && c.isKept() {
+		if !f.begun && f.old == nil && isKept(c) {
 			o := f.options
 			if err := f.readLog(ctx, c, &o, v1.LogStreamAll); err != nil && !notKept(err) {
 				f.warn(servicePath(c.Service), "%v", err)
 			}
 		}
-		if c.run == "" || f.old[c.run] && c.State == Exited && f.streams[c.run] == nil {
+		if c.Run == "" || f.old[c.Run] && c.State == container.Exited && f.streams[c.Run] == nil {
 			continue
 		}
-		if f.streams[c.run] == nil {
+		if f.streams[c.Run] == nil {
 			f.open(ctx, c)
 		}
 		f.tellHooks(c)
 		// The end of one that an update replaces is no news, nor one from before `logs` began.
-		if ended := c.State == Exited || c.State == Restarting; ended && !f.told[c.run] && c.pod.DeletionTimestamp == nil {
-			f.told[c.run] = true
-			if f.drain(c.run); f.options.Exit != nil && (f.begun || f.old != nil) {
+		if ended := c.State == container.Exited || c.State == container.Restarting; ended && !f.told[c.Run] && c.Pod.DeletionTimestamp == nil {
+			f.told[c.Run] = true
+			if f.drain(c.Run); f.options.Exit != nil && (f.begun || f.old != nil) {
 				f.options.Exit(c)
 			}
 		}
 	}
 	f.begun = true
 	if !f.options.Until.IsZero() && time.Since(f.options.Until) > tick || f.haveEnded(s) {
-		for _, c := range filter(all, func(c Container) bool { return !c.runs() || !f.options.Until.IsZero() }) {
-			f.drain(c.run)
+		for _, c := range filter(all, func(c container.Container) bool { return !c.Active() || !f.options.Until.IsZero() }) {
+			f.drain(c.Run)
 		}
 		return true
 	}
@@ -104,23 +105,23 @@ func (s *snapshot) hasEnded(u unit) bool {
 	if w == nil || w.isIdle() {
 		return true
 	}
-	return w.kind != kindJob && w.view.Observed && len(w.current) >= int(w.view.Wanted) &&
-		!slices.ContainsFunc(s.containersOf(u), func(c Container) bool { return !c.final })
+	return w.Kind != kindJob && w.View.Observed && len(w.Current) >= int(w.View.Wanted) &&
+		!slices.ContainsFunc(s.containersOf(u), func(c container.Container) bool { return !c.Final })
 }
 
 // tellHooks passes on what the hooks of a run have written, unless they did so before this began.
-func (f *follower) tellHooks(c Container) {
-	report := podoptions.ReportOf(c.pod, c.Container)
-	if report.Order != "" && c.order != podoptions.VerbStop { // then PreStop was of the run before
+func (f *follower) tellHooks(c container.Container) {
+	report := podoptions.ReportOf(c.Pod, c.Spec.Name)
+	if report.Order != "" && c.Order != podoptions.VerbStop { // then PreStop was of the run before
 		report.PreStop = podoptions.HookResult{}
 	}
 	for kind, result := range map[string]podoptions.HookResult{"post_start": report.PostStart, "pre_stop": report.PreStop} {
-		if f.options.ErrLine == nil || result.Output == "" || f.told[c.run+kind] {
+		if f.options.ErrLine == nil || result.Output == "" || f.told[c.Run+kind] {
 			continue
 		}
-		f.told[c.run+kind] = true
+		f.told[c.Run+kind] = true
 		for line := range strings.Lines(result.Output) {
-			if f.begun || !f.old[c.run] {
+			if f.begun || !f.old[c.Run] {
 				f.options.Line(c, time.Time{}, " -> "+strings.TrimSuffix(line, "\n"))
 			}
 		}
@@ -139,9 +140,9 @@ func (f *follower) drain(run string) {
 	}
 }
 
-func (f *follower) open(ctx context.Context, c Container) {
-	o, here := f.options, place{c.pod.UID, c.Container}
-	if _, heard := f.heard.Load(c.Name); !f.old[c.run] && f.begun && (heard || o.Tail != nil) {
+func (f *follower) open(ctx context.Context, c container.Container) {
+	o, here := f.options, place{c.Pod.UID, c.Spec.Name}
+	if _, heard := f.heard.Load(c.Name); !f.old[c.Run] && f.begun && (heard || o.Tail != nil) {
 		o.Tail = nil
 		if o.Since.Before(time.Now()) {
 			o.Since = time.Time{} // this run only: the earlier ones were read, or not wanted
@@ -152,7 +153,7 @@ func (f *follower) open(ctx context.Context, c Container) {
 		streams = []*logStream{f.newStream(v1.LogStreamStdout, o, o.Line), f.newStream(v1.LogStreamStderr, o, o.ErrLine)}
 	}
 	before := f.last[here]
-	f.streams[c.run], f.last[here] = streams, streams
+	f.streams[c.Run], f.last[here] = streams, streams
 	for i, stream := range streams {
 		f.readers.Go(func() {
 			defer close(stream.ended)
@@ -167,8 +168,8 @@ func (f *follower) open(ctx context.Context, c Container) {
 	}
 }
 
-func (f *follower) newStream(of string, o LogOptions, line func(Container, time.Time, string)) *logStream {
-	o.Line = func(c Container, at time.Time, text string) {
+func (f *follower) newStream(of string, o LogOptions, line func(container.Container, time.Time, string)) *logStream {
+	o.Line = func(c container.Container, at time.Time, text string) {
 		f.heard.Store(c.Name, true)
 		line(c, at, text)
 	}
@@ -176,12 +177,12 @@ func (f *follower) newStream(of string, o LogOptions, line func(Container, time.
 }
 
 // read follows a stream to the end of its run, also over a restart of the daemon.
-func (f *follower) read(ctx context.Context, c Container, stream *logStream) {
-	skip := f.old[c.run]
+func (f *follower) read(ctx context.Context, c container.Container, stream *logStream) {
+	skip := f.old[c.Run]
 	for delay := tick / 2; ; delay = backoff.Next(delay, tick, 10*tick) {
 		var err error
 		if skip { // to behind the last line, by the peer's clock. The API has no tail of a single stream
-			last := LogOptions{Tail: new(int64(1)), Line: func(_ Container, at time.Time, _ string) {
+			last := LogOptions{Tail: new(int64(1)), Line: func(_ container.Container, at time.Time, _ string) {
 				stream.options.Since = at.Add(time.Nanosecond)
 			}}
 			err = f.readLog(ctx, c, &last, v1.LogStreamAll)
@@ -200,11 +201,11 @@ func (f *follower) read(ctx context.Context, c Container, stream *logStream) {
 }
 
 // stillRuns is true in doubt.
-func (p *Project) stillRuns(ctx context.Context, c Container) bool {
-	pod, err := p.api.CoreV1().Pods(p.Namespace).Get(ctx, c.Pod, metav1.GetOptions{})
+func (p *Project) stillRuns(ctx context.Context, c container.Container) bool {
+	pod, err := p.api.CoreV1().Pods(p.Namespace).Get(ctx, c.PodName(), metav1.GetOptions{})
 	if err != nil {
 		return !apierrors.IsNotFound(err)
 	}
-	status := statusOf(pod, c.Container)
-	return status.State.Running != nil && strings.HasSuffix(status.ContainerID, c.run)
+	status := container.StatusOf(pod, c.Spec.Name)
+	return status.State.Running != nil && strings.HasSuffix(status.ContainerID, c.Run)
 }

@@ -105,7 +105,7 @@ func (g *guest) join(ctx context.Context, host string, inner []innerFolder) erro
 func (g *guest) borrow(ctx context.Context, f innerFolder, claim string, below func(sub string) string) error {
 	grant, used := claimref.Grant{UID: g.namespace.UID, Paths: map[string]bool{}}, false
 	for _, w := range g.workloads {
-		spec := &w.template.Spec
+		spec := &w.Template.Spec
 		for i, v := range spec.Volumes {
 			if claimref.Named(&v) != g.ref(f.key()) {
 				continue
@@ -142,7 +142,7 @@ func mountsOfVolume(spec *v1.PodSpec, name string) (all []*v1.VolumeMount) {
 // recreate creates the workloads again, with their templates. One that was stopped stays so.
 func (g *guest) recreate(ctx context.Context) error {
 	return each(g.workloads, func(_ int, w *workload) error {
-		o, err := anew(g.objects[w.key()], w.template)
+		o, err := anew(g.objects[w.key()], w.Template)
 		if err == nil {
 			_, err = g.apply(ctx, o, g.Namespace, false)
 		}

@@ -33,7 +33,7 @@ func (s *snapshot) peersOf(w *workload) (peers []string) {
 		return pin.Values
 	}
 	lost := filter(s.lost, func(pod *v1.Pod) bool { return pod.Labels[compose.ServiceLabel] == w.Name })
-	for _, pods := range [][]*v1.Pod{w.current, w.pods, lost} {
+	for _, pods := range [][]*v1.Pod{w.Current, w.Pods, lost} {
 		for _, pod := range filter(pods, func(pod *v1.Pod) bool { return pod.Spec.NodeName != "" }) {
 			peers = append(peers, pod.Spec.NodeName)
 		}
@@ -47,12 +47,12 @@ func (s *snapshot) peersOf(w *workload) (peers []string) {
 
 // writtenPaths are the absolute paths that a workload may write to, without those that every machine has.
 func (w *workload) writtenPaths() (paths []string) {
-	options, _ := podoptions.Of(w.template.Annotations) // the API admits no invalid ones
-	for _, v := range w.template.Spec.Volumes {
-		written := slices.ContainsFunc(w.template.Spec.Containers, func(c v1.Container) bool {
+	options, _ := podoptions.Of(w.Template.Annotations) // the API admits no invalid ones
+	for _, v := range w.Template.Spec.Volumes {
+		written := slices.ContainsFunc(w.Template.Spec.Containers, func(c v1.Container) bool {
 			return slices.ContainsFunc(c.VolumeMounts, func(m v1.VolumeMount) bool { return m.Name == v.Name && !m.ReadOnly })
 		})
-		if v.HostPath != nil && written && !options.Volume(v.Name).Optional && w.kind != kindDaemonSet {
+		if v.HostPath != nil && written && !options.Volume(v.Name).Optional && w.Kind != kindDaemonSet {
 			paths = append(paths, v.HostPath.Path)
 		}
 	}
@@ -62,7 +62,7 @@ func (w *workload) writtenPaths() (paths []string) {
 // pin returns a copy of the workload's affinity, and the requirement in it that names its peers. That is added, without
 // values, if the workload may run anywhere.
 func (w *workload) pin() (*v1.Affinity, *v1.NodeSelectorRequirement) {
-	affinity := cmp.Or(w.template.Spec.Affinity.DeepCopy(), &v1.Affinity{})
+	affinity := cmp.Or(w.Template.Spec.Affinity.DeepCopy(), &v1.Affinity{})
 	affinity.NodeAffinity = cmp.Or(affinity.NodeAffinity, &v1.NodeAffinity{})
 	required := &affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 	*required = cmp.Or(*required, &v1.NodeSelector{NodeSelectorTerms: []v1.NodeSelectorTerm{{}}})
@@ -89,7 +89,7 @@ func (p *Project) rememberHomes(ctx context.Context, s *snapshot) (compose.Homes
 // homeAffinity returns the affinity that pins such a workload to its home; nil: it needs none.
 func (w *workload) homeAffinity(homes compose.Homes) *v1.Affinity {
 	affinity, pin := w.pin()
-	spreads := slices.ContainsFunc(w.template.Spec.TopologySpreadConstraints, func(c v1.TopologySpreadConstraint) bool {
+	spreads := slices.ContainsFunc(w.Template.Spec.TopologySpreadConstraints, func(c v1.TopologySpreadConstraint) bool {
 		return c.WhenUnsatisfiable == v1.DoNotSchedule && c.MaxSkew < w.Replicas
 	})
 	for _, path := range w.writtenPaths() {
@@ -108,7 +108,7 @@ func (p *Project) pinToHome(ctx context.Context, w *workload, homes compose.Home
 	if affinity == nil || p.client.DryRun {
 		return nil
 	}
-	if w.kind == kindJob { // its affinity can change only while it is suspended, and has not started
+	if w.Kind == kindJob { // its affinity can change only while it is suspended, and has not started
 		err = p.patch(ctx, w.key(), map[string]any{
 			"metadata": map[string]any{"annotations": map[string]any{rerun.Annotation: rerun.Now()}}, "spec": map[string]any{"suspend": true},
 		})
@@ -126,6 +126,6 @@ func (p *Project) pinToHome(ctx context.Context, w *workload, homes compose.Home
 // withoutTimeZone is [compose.Site.WithoutTimeZone].
 func (s *snapshot) withoutTimeZone() bool {
 	return len(s.workloads) > 0 && !slices.ContainsFunc(s.workloads, func(w *workload) bool {
-		return len(hostpath.TimeZoneVolumes(w.template.Annotations, &w.template.Spec)) > 0
+		return len(hostpath.TimeZoneVolumes(w.Template.Annotations, &w.Template.Spec)) > 0
 	})
 }

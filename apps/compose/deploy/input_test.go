@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/execwire"
 )
 
@@ -25,7 +26,7 @@ func TestALateStatusDoesNotCutOffTheOutputOfRun(t *testing.T) {
 				}
 			}).Stop()
 			p := &Project{Namespace: "app", api: api}
-			if got := p.needsInput(t.Context(), Container{Pod: "a", Container: "a"}, failure); got != want {
+			if got := p.needsInput(t.Context(), container.Of(pod, "a"), failure); got != want {
 				t.Errorf("after %q it needs input: %t", failure, got)
 			}
 		})

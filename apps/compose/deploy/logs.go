@@ -13,6 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/health"
 )
 
@@ -29,19 +30,19 @@ type LogOptions struct {
 
 	// Begin, if not nil, is called first, with all containers. Line gets each line without its end; calls for different
 	// containers are concurrent.
-	Begin func([]Container)
-	Line  func(c Container, at time.Time, text string)
+	Begin func([]container.Container)
+	Line  func(c container.Container, at time.Time, text string)
 	// ErrLine, if not nil, gets the lines of the standard error in place of Line, and Line what hooks have written. It is
 	// for Follow only.
-	ErrLine func(c Container, at time.Time, text string)
+	ErrLine func(c container.Container, at time.Time, text string)
 	// Awaited are those of Services whose end ends Follow; none: all.
 	Awaited []string
 	// Exit, if not nil, hears of a container that was followed to its end.
-	Exit func(Container)
+	Exit func(container.Container)
 }
 
-func (o LogOptions) containers(s *snapshot) []Container {
-	return filter(s.containers(o.Services), func(c Container) bool { return !c.OneOff && (o.Index == 0 || c.Index == o.Index) })
+func (o LogOptions) containers(s *snapshot) []container.Container {
+	return filter(s.containers(o.Services), func(c container.Container) bool { return !c.OneOff && (o.Index == 0 || c.Number == o.Index) })
 }
 
 // Logs reads what containers have written in all their runs on their peer.
@@ -62,21 +63,21 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 	var errs []error
 	for _, c := range o.containers(s) {
 		var err error
-		ran := c.run != "" || c.pod != nil && c.State == Exited
-		if ran || c.isKept() {
+		ran := c.Run != "" || c.Pod != nil && c.State == container.Exited
+		if ran || isKept(c) {
 			err = p.readLog(ctx, c, &o, v1.LogStreamAll)
 		}
 		switch {
-		case apierrors.IsNotFound(err), apierrors.IsInternalError(err) && c.pod.DeletionTimestamp != nil:
+		case apierrors.IsNotFound(err), apierrors.IsInternalError(err) && c.Pod.DeletionTimestamp != nil:
 			errs = append(errs, fmt.Errorf("%w; its pod is being removed: try again when the service has restarted", err))
-		case ran && !apierrors.IsBadRequest(err), c.isKept() && !notKept(err):
+		case ran && !apierrors.IsBadRequest(err), isKept(c) && !notKept(err):
 			errs = append(errs, err)
-		case c.pod != nil && health.StartError(c.pod, c.Container) != "":
-			p.note(servicePath(c.Service), "has no log, since it could not start: %s", health.StartError(c.pod, c.Container))
-		case c.isKept():
+		case c.Pod != nil && health.StartError(c.Pod, c.Spec.Name) != "":
+			p.note(servicePath(c.Service), "has no log, since it could not start: %s", health.StartError(c.Pod, c.Spec.Name))
+		case isKept(c):
 			p.note(servicePath(c.Service), "is stopped, and %s shows no log of it: one that is left can be read after "+
-				"`rookery compose start %s`", c.kept.Peer, c.Service)
-		case c.State == Exited && !c.neverRan:
+				"`rookery compose start %s`", c.Kept.Peer, c.Service)
+		case c.State == container.Exited:
 			p.note(servicePath(c.Service), "has no log any more: it was deleted with its pod")
 		default:
 			p.note(servicePath(c.Service), "%s has not started: `rookery compose logs -f %s` waits for its log", c.Name, c.Service)
@@ -85,11 +86,11 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 	return errors.Join(errs...)
 }
 
-func (p *Project) openLog(ctx context.Context, c Container, o *v1.PodLogOptions) (io.ReadCloser, error) {
-	if c.isKept() {
+func (p *Project) openLog(ctx context.Context, c container.Container, o *v1.PodLogOptions) (io.ReadCloser, error) {
+	if isKept(c) {
 		return p.openKeptLog(ctx, c, o)
 	}
-	return p.api.CoreV1().Pods(p.Namespace).GetLogs(c.Pod, o).Stream(ctx)
+	return p.api.CoreV1().Pods(p.Namespace).GetLogs(c.PodName(), o).Stream(ctx)
 }
 
 // errLogBroke is the error for a log that ended early, usually because a daemon has restarted.
@@ -107,8 +108,8 @@ func (r logReader) Read(p []byte) (int, error) {
 }
 
 // readLog passes on the lines of a stream, and moves o.Since on so that another call goes on behind the last one.
-func (p *Project) readLog(ctx context.Context, c Container, o *LogOptions, of string) error {
-	options := &v1.PodLogOptions{Container: c.Container, Follow: o.Follow, Timestamps: true, TailLines: o.Tail}
+func (p *Project) readLog(ctx context.Context, c container.Container, o *LogOptions, of string) error {
+	options := &v1.PodLogOptions{Container: c.Spec.Name, Follow: o.Follow, Timestamps: true, TailLines: o.Tail}
 	if of != v1.LogStreamAll {
 		options.Stream = &of
 	}

@@ -86,7 +86,7 @@ func (m merger) podsJoining(claim string) (pods []v1.Pod) {
 	for _, f := range filter(m.inner, func(f innerFolder) bool { return f.outer.Claim == claim }) {
 		for _, g := range m.guests {
 			for _, w := range filter(g.workloads, func(w *workload) bool { return w.mounts(g.ref(f.key())) }) {
-				pods = append(pods, v1.Pod{ObjectMeta: w.ObjectMeta, Spec: w.template.Spec})
+				pods = append(pods, v1.Pod{ObjectMeta: w.ObjectMeta, Spec: w.Template.Spec})
 			}
 		}
 	}

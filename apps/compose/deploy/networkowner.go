@@ -7,6 +7,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
@@ -26,20 +27,20 @@ func (u *upgrade) guests() map[string]bool {
 func (s *snapshot) mounted() map[string][]string {
 	all := map[string][]string{}
 	for _, w := range s.workloads {
-		all[w.Name] = health.Claims(&w.template.Spec)
+		all[w.Name] = health.Claims(&w.Template.Spec)
 	}
 	return all
 }
 
 func (w *workload) isEdited(model *types.Project) bool {
-	return slices.ContainsFunc(w.Services, func(m member) bool { return m.isEdited(model) })
+	return slices.ContainsFunc(w.Services, func(m container.Member) bool { return isEdited(m, model) })
 }
 
 // selectSplit adds to the selected services those that would be left without a container, because their pod is split.
 func (u *upgrade) selectSplit() {
 	chosen := workloadsOf(u.plan, u.services)
 	for _, w := range u.before.workloads {
-		members := filter(u.plan.Services, func(s compose.Service) bool { return w.runs(s.Name) })
+		members := filter(u.plan.Services, func(s compose.Service) bool { return w.Runs(s.Name) })
 		isChosen := func(s compose.Service) bool { return slices.Contains(chosen, key{s.Kind, s.Workload}) }
 		if !slices.ContainsFunc(members, isChosen) {
 			continue
@@ -52,8 +53,8 @@ func (u *upgrade) selectSplit() {
 
 // networkOwner is the name of the workload whose network this one joins; "": it is no guest.
 func (w *workload) networkOwner() string {
-	annotations := w.template.Annotations
-	if w.kind == kindPod {
+	annotations := w.Template.Annotations
+	if w.Kind == kindPod {
 		annotations = w.Annotations
 	}
 	return podoptions.NetworkOf(annotations)[compose.ServiceLabel]
@@ -72,7 +73,7 @@ func (s *snapshot) checkNetwork(w *workload) error {
 	}
 	if owner := first(s.workloads, func(other *workload) bool { return other.Name == name }); owner == nil || owner.isIdle() {
 		return fmt.Errorf("container %s cannot join the network of service %s, which is not running: start that first",
-			w.firstName(), name)
+			w.FirstName(), name)
 	}
 	return nil
 }

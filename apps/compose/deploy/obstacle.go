@@ -5,12 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/control/rollout"
@@ -25,46 +24,20 @@ const (
 	retriedAnnotation = "compose.rookery.io/retried"
 )
 
-// startOf is the verdict on a container that has not started, in a Compose user's words.
-func startOf(pod *v1.Pod, container string) health.Start {
-	start := health.OfStart(pod, container)
-	if start.Unplaced {
-		start.Why = placeMessage(pod, start.Why)
-	}
-	return start
-}
-
 // blockedOnPeer tells whether a container's peer has given up hope. An order has it try again at once.
-func (c Container) blockedOnPeer() bool {
-	return c.pod != nil && podoptions.ReportOf(c.pod, c.Container).Obstacle.Blocked
+func blockedOnPeer(c container.Container) bool {
+	return c.Pod != nil && podoptions.ReportOf(c.Pod, c.Spec.Name).Obstacle.Blocked
 }
 
 // blockedOnPeer tells whether that holds for all containers of a workload.
 func (w *workload) blockedOnPeer() bool {
-	return len(w.current) > 0 && !slices.ContainsFunc(w.currentContainers(), func(c Container) bool { return !c.blockedOnPeer() })
-}
-
-// placeMessage names the peers of a pinned pod, in place of what the scheduler says of their taints.
-func placeMessage(pod *v1.Pod, message string) string {
-	affinity := pod.Spec.Affinity
-	if affinity == nil || affinity.NodeAffinity == nil || !strings.Contains(message, "untolerated taint") {
-		return message
-	}
-	required := ptr.Deref(affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution, v1.NodeSelector{})
-	for _, term := range required.NodeSelectorTerms {
-		for _, rule := range term.MatchExpressions {
-			if rule.Key == v1.LabelHostname && rule.Operator == v1.NodeSelectorOpIn {
-				return "waits for " + strings.Join(rule.Values, " or ") + ", to which it is pinned: see `rookery status`"
-			}
-		}
-	}
-	return message
+	return len(w.Current) > 0 && !slices.ContainsFunc(w.CurrentContainers(), func(c container.Container) bool { return !blockedOnPeer(c) })
 }
 
 // updateOf is the verdict on a workload that still has old pods. A rolling update goes on only when the new ones are ready.
 func updateOf(w *workload) health.Start {
-	for _, c := range w.currentContainers() {
-		switch err := c.failure(); {
+	for _, c := range w.CurrentContainers() {
+		switch err := failure(c); {
 		case err != nil && w.Annotations[rollout.UndoAnnotation] == rollout.UndoAuto:
 			return health.Start{Why: "waits for its update to be rolled back: " + err.Error()}
 		case err != nil:
@@ -72,7 +45,7 @@ func updateOf(w *workload) health.Start {
 		}
 	}
 	start := health.Start{Why: "waits for the containers that it replaces"}
-	if slices.ContainsFunc(w.pods, lingers) {
+	if slices.ContainsFunc(w.Pods, lingers) {
 		start.Outlook = health.Unreported
 	}
 	return start
@@ -86,7 +59,7 @@ func lingers(pod *v1.Pod) bool {
 
 // creationOf is the verdict on a workload that lacks pods. Its controller does not tell whether a refusal will pass.
 func creationOf(s *snapshot, w *workload) health.Start {
-	start := health.Start{Outlook: health.Unreported, Why: w.view.Refused}
+	start := health.Start{Outlook: health.Unreported, Why: w.View.Refused}
 	if pod := s.lostOf(w); pod != nil && start.Why == "" && len(health.Claims(&pod.Spec)) > 0 { // Recreate waits until it is fenced
 		start.Why = fmt.Sprintf("waits for %s, which is unreachable and may still use its volume: see `rookery status`",
 			pod.Spec.NodeName)
@@ -97,7 +70,7 @@ func creationOf(s *snapshot, w *workload) health.Start {
 // holdOf is the verdict on an update that is held. The hold may be from before the verb, or from before other updates
 // have made room. So it is believed only when the leader has checked again after those.
 func (t *starter) holdOf(ctx context.Context, s *snapshot, w *workload) (health.Start, error) {
-	held := w.view.Held()
+	held := w.View.Held()
 	start := health.Start{Why: "its update is held, and the previous version runs: " + held.Why}
 	mark, asked := t.retried[w.key()]
 	switch {
@@ -106,7 +79,7 @@ func (t *starter) holdOf(ctx context.Context, s *snapshot, w *workload) (health.
 		delete(t.retried, w.key())
 	case held.Reason == health.Unschedulable && slices.ContainsFunc(s.workloads, (*workload).makesRoom):
 		delete(t.retried, w.key())
-	case w.kind != kindDeployment: // only there an annotation changes the generation
+	case w.Kind != kindDeployment: // only there an annotation changes the generation
 		start.Outlook = health.Stuck
 	case !asked:
 		t.retried[w.key()] = w.Generation
@@ -119,17 +92,17 @@ func (t *starter) holdOf(ctx context.Context, s *snapshot, w *workload) (health.
 
 // makesRoom tells whether pods of the workload are ending.
 func (w *workload) makesRoom() bool {
-	return slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool { return pod.DeletionTimestamp != nil && !lingers(pod) })
+	return slices.ContainsFunc(w.Pods, func(pod *v1.Pod) bool { return pod.DeletionTimestamp != nil && !lingers(pod) })
 }
 
 // hookFailure is the failure of the pre_start hook for which a container is not started, or nil.
-func (c Container) hookFailure() *failedHook {
-	if c.pod == nil || c.runs() {
+func hookFailure(c container.Container) *failedHook {
+	if c.Pod == nil || c.Active() {
 		return nil
 	}
-	for i, status := range c.pod.Status.InitContainerStatuses {
+	for i, status := range c.Pod.Status.InitContainerStatuses {
 		end := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
-		if c.pod.Spec.InitContainers[i].RestartPolicy == nil && status.State.Running == nil && end != nil && end.ExitCode != 0 {
+		if c.Pod.Spec.InitContainers[i].RestartPolicy == nil && status.State.Running == nil && end != nil && end.ExitCode != 0 {
 			return &failedHook{c: c, container: status.Name, index: i, end: end}
 		}
 	}
@@ -138,7 +111,7 @@ func (c Container) hookFailure() *failedHook {
 
 // failedHook is the run of an init container.
 type failedHook struct {
-	c         Container
+	c         container.Container
 	container string
 	index     int
 	end       *v1.ContainerStateTerminated
@@ -146,5 +119,5 @@ type failedHook struct {
 
 func (h *failedHook) Error() string {
 	return fmt.Sprintf("service %q pre_start[%d] exited with code %d: see `rookery -n %s logs %s -c %s`",
-		h.c.Service, h.index, h.end.ExitCode, h.c.pod.Namespace, h.c.Pod, h.container)
+		h.c.Service, h.index, h.end.ExitCode, h.c.Pod.Namespace, h.c.PodName(), h.container)
 }

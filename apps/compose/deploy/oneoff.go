@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/published"
 )
@@ -20,12 +21,12 @@ import (
 func oneOffPod(w *workload, podName, containerName string, o RunOptions) (*v1.Pod, error) {
 	m := w.Services[0]
 	m.ContainerName = containerName
-	template := w.template.DeepCopy()
+	template := w.Template.DeepCopy()
 	pod := &v1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 	pod.APIVersion, pod.Kind = "v1", kindPod
 	pod.Name, pod.Namespace = podName, w.Namespace
-	pod.Labels[compose.ServiceLabel], pod.Labels[oneOffLabel] = podName, "true"
-	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, servicesAnnotation, jsonOf(description{Services: []member{m}, Replicas: 1}))
+	pod.Labels[compose.ServiceLabel], pod.Labels[container.OneOffLabel] = podName, "true"
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, container.DescriptionAnnotation, jsonOf(container.Description{Services: []container.Member{m}, Replicas: 1}))
 
 	if o.Detach && o.Remove {
 		pod.Annotations[podoptions.AutoRemoveAnnotation] = "true"

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
@@ -20,9 +21,9 @@ import (
 
 // order has the peer of a container carry out a verb, and does not wait. It returns the order's ID, which is empty if
 // there is nothing to wait for.
-func (p *Project) order(ctx context.Context, c Container, verb podoptions.Verb, request dockerwire.OrderRequest) (string, error) {
-	request.Container, request.UID = c.Container, c.pod.UID
-	answer, err := p.post(ctx, dockerwire.OrderPath(p.Namespace, c.Pod, verb), request)
+func (p *Project) order(ctx context.Context, c container.Container, verb podoptions.Verb, request dockerwire.OrderRequest) (string, error) {
+	request.Container, request.UID = c.Spec.Name, c.Pod.UID
+	answer, err := p.post(ctx, dockerwire.OrderPath(p.Namespace, c.PodName(), verb), request)
 	if err != nil && !isDeleted(err) { // the successor of a pod that is gone is ordered when it is seen
 		return "", fmt.Errorf("%s container %s: %w", verb, c.Name, err)
 	}
@@ -39,9 +40,9 @@ func isDeleted(err error) bool {
 // orderAnew has the cluster start the containers of a workload in new pods, and does not wait.
 func (p *Project) orderAnew(ctx context.Context, w *workload, verb podoptions.Verb, timeout *int64) error {
 	p.announce([]*workload{w}, "Starting")
-	_, err := p.post(ctx, dockerwire.WorkloadOrderPath(p.Namespace, w.kind, w.Name, verb), dockerwire.OrderRequest{UID: w.UID, Timeout: timeout})
+	_, err := p.post(ctx, dockerwire.WorkloadOrderPath(p.Namespace, w.Kind, w.Name, verb), dockerwire.OrderRequest{UID: w.UID, Timeout: timeout})
 	if err != nil {
-		return fmt.Errorf("%s container %s: %w", verb, w.firstName(), err)
+		return fmt.Errorf("%s container %s: %w", verb, w.FirstName(), err)
 	}
 	return nil
 }
@@ -86,36 +87,36 @@ func (p *Project) orders(verb podoptions.Verb, request dockerwire.OrderRequest) 
 }
 
 // give orders those of the containers that have a pod and were not ordered yet, and says so with status unless that is "".
-func (o *orders) give(ctx context.Context, all []Container, status string) error {
-	return each(filter(all, func(c Container) bool { return c.pod != nil && !o.has(c) }), func(_ int, c Container) error {
+func (o *orders) give(ctx context.Context, all []container.Container, status string) error {
+	return each(filter(all, func(c container.Container) bool { return c.Pod != nil && !o.has(c) }), func(_ int, c container.Container) error {
 		if status != "" {
 			o.progress("Container", c.Name, status)
 		}
 		id, err := o.order(ctx, c, o.verb, o.request)
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		o.given[place{c.pod.UID, c.Container}] = receipt{id, podoptions.OrderOf(c.pod, c.Container).ID}
+		o.given[place{c.Pod.UID, c.Spec.Name}] = receipt{id, podoptions.OrderOf(c.Pod, c.Spec.Name).ID}
 		return err
 	})
 }
 
-func (o *orders) has(c Container) bool {
+func (o *orders) has(c container.Container) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	_, given := o.given[place{c.pod.UID, c.Container}]
+	_, given := o.given[place{c.Pod.UID, c.Spec.Name}]
 	return given
 }
 
 // done is [health.OfOrder] for a container that was ordered, or has no pod.
-func (o *orders) done(c Container) (bool, error) {
-	if c.pod == nil || o.client.DryRun {
+func (o *orders) done(c container.Container) (bool, error) {
+	if c.Pod == nil || o.client.DryRun {
 		return true, nil
 	}
-	r := o.given[place{c.pod.UID, c.Container}]
-	if r.id == "" || podoptions.OrderOf(c.pod, c.Container).ID == r.before {
+	r := o.given[place{c.Pod.UID, c.Spec.Name}]
+	if r.id == "" || podoptions.OrderOf(c.Pod, c.Spec.Name).ID == r.before {
 		return r.id == "", nil
 	}
-	done, err := health.OfOrder(c.pod, c.Container, r.id)
+	done, err := health.OfOrder(c.Pod, c.Spec.Name, r.id)
 	if err != nil {
 		return done, fmt.Errorf("container %s: %w", c.Name, err)
 	}
@@ -135,8 +136,8 @@ func (p *Project) Unpause(ctx context.Context, services []string) error {
 func (p *Project) freeze(ctx context.Context, services []string, verb podoptions.Verb, status string) error {
 	o, said := p.orders(verb, dockerwire.OrderRequest{}), map[string]bool{}
 	return p.until(ctx, func(s *snapshot) (bool, error) {
-		all := filter(s.containers(services), func(c Container) bool {
-			return !c.OneOff && (c.State == Running || c.State == Paused || c.Unreachable)
+		all := filter(s.containers(services), func(c container.Container) bool {
+			return !c.OneOff && (c.State == container.Running || c.State == container.Paused || c.Unreachable)
 		})
 		if err := o.give(ctx, all, ""); err != nil {
 			return false, err
@@ -161,7 +162,7 @@ func (p *Project) Kill(ctx context.Context, services []string, signal string) er
 	if err != nil {
 		return err
 	}
-	running := filter(s.containers(services), func(c Container) bool { return c.runs() })
+	running := filter(s.containers(services), func(c container.Container) bool { return c.Active() })
 	switch {
 	case len(running) == 0:
 		p.note("", "no container to kill")
@@ -170,11 +171,11 @@ func (p *Project) Kill(ctx context.Context, services []string, signal string) er
 		_, err := p.stop(ctx, p.withCompanions(s, s.units(services, true)), podoptions.VerbKill, nil)
 		return err
 	}
-	return each(running, func(_ int, c Container) error { return p.Signal(ctx, c, signal) })
+	return each(running, func(_ int, c container.Container) error { return p.Signal(ctx, c, signal) })
 }
 
 // Signal sends one to the first process of a container.
-func (p *Project) Signal(ctx context.Context, c Container, signal string) error {
+func (p *Project) Signal(ctx context.Context, c container.Container, signal string) error {
 	_, err := p.order(ctx, c, podoptions.VerbKill, dockerwire.OrderRequest{Signal: signal})
 	if err == nil {
 		p.progress("Container", c.Name, "Killed")

@@ -217,7 +217,7 @@ func (u *upgrade) look(ctx context.Context) error {
 		return err
 	}
 	for _, claim := range filter(live.of(kindClaim), terminating) {
-		using := filter(u.before.workloads, func(w *workload) bool { return len(w.pods) > 0 })
+		using := filter(u.before.workloads, func(w *workload) bool { return len(w.Pods) > 0 })
 		if user := u.userOf(claim.GetName(), live, using); user != "" {
 			return refused([]compose.Finding{refusal(keyOf(claim).String(), "was deleted, and is removed only when %s "+
 				"no longer uses it: run `rookery compose down` first", user)})

@@ -144,7 +144,7 @@ func (c Client) Projects(ctx context.Context, own string) ([]Summary, error) {
 		}
 		summaries[i] = Summary{Name: p.Name, Files: strings.Split(record.Data[recordFiles], "\n"), States: map[string]int{}}
 		for _, w := range s.workloads {
-			for _, container := range w.containers() {
+			for _, container := range w.Containers() {
 				summaries[i].States[container.State]++
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/claimref"
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/published"
 )
 
@@ -80,7 +81,7 @@ func (u *upgrade) try(ctx context.Context, c *change) error {
 			return err
 		}
 	case kind == kindJob:
-		if c.live.GetAnnotations()[servicesAnnotation] != c.want.GetAnnotations()[servicesAnnotation] {
+		if c.live.GetAnnotations()[container.DescriptionAnnotation] != c.want.GetAnnotations()[container.DescriptionAnnotation] {
 			c.action = update
 		}
 	default:
@@ -88,7 +89,7 @@ func (u *upgrade) try(ctx context.Context, c *change) error {
 			return err
 		}
 	}
-	if u.exists && c.planned != nil && (c.newPods || c.running.stopped) {
+	if u.exists && c.planned != nil && (c.newPods || c.running.Stopped) {
 		return u.tryPod(ctx, c)
 	}
 	return nil
@@ -141,7 +142,7 @@ func (u *upgrade) tryNew(ctx context.Context, want *object, taken bool) error {
 
 // tryPod tries a pod of the workload's template: Pod Security, quotas and LimitRanges refuse only pods.
 func (u *upgrade) tryPod(ctx context.Context, c *change) error {
-	pod := &v1.Pod{ObjectMeta: *c.planned.template.ObjectMeta.DeepCopy(), Spec: *c.planned.template.Spec.DeepCopy()}
+	pod := &v1.Pod{ObjectMeta: *c.planned.Template.ObjectMeta.DeepCopy(), Spec: *c.planned.Template.Spec.DeepCopy()}
 	pod.GenerateName = c.planned.Name + "-"
 	for i, v := range pod.Spec.Volumes {
 		if claimref.Borrowed(&v) != "" { // it is lent only when nothing was refused
@@ -156,7 +157,7 @@ func (u *upgrade) tryPod(ctx context.Context, c *change) error {
 	switch message := messageOf(err); {
 	case strings.Contains(message, "cannot create resource"): // the user may not, but the controller may
 	case lacksAccount(err):
-	case strings.Contains(message, "exceeded quota") && c.running != nil && !c.running.stopped:
+	case strings.Contains(message, "exceeded quota") && c.running != nil && !c.running.Stopped:
 		// The pod that it replaces still counts.
 	default:
 		return err
@@ -195,7 +196,15 @@ func (u *upgrade) clashes() (found []compose.Finding, _ error) {
 	return found, nil
 }
 
-func firstOverlap(some, others []Port) (string, bool) {
+func portsOf(o *object) ([]container.Port, error) {
+	service, err := typed[v1.Service](o)
+	if err != nil {
+		return nil, err
+	}
+	return container.PortsOf(service)
+}
+
+func firstOverlap(some, others []container.Port) (string, bool) {
 	for _, a := range some {
 		for _, b := range others {
 			if both, clash := a.Overlap(b.Port); clash {

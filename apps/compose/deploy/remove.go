@@ -39,7 +39,7 @@ func (p *Project) Remove(ctx context.Context, services []string, o RemoveOptions
 			continue
 		}
 		leaving = append(leaving, w)
-		for _, c := range w.containers() {
+		for _, c := range w.Containers() {
 			names = append(names, c.Name)
 		}
 	}

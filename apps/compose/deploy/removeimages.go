@@ -55,10 +55,10 @@ func (p *Project) modelOfImages(ctx context.Context, model *types.Project) (*typ
 	model = &types.Project{Name: p.Name, Services: types.Services{}}
 	for _, c := range all {
 		service := types.ServiceConfig{Name: c.Service}
-		if c.Image == compose.ImageName(p.Name, c.Service, "") {
+		if c.Image() == compose.ImageName(p.Name, c.Service, "") {
 			service.Build = &types.BuildConfig{}
 		} else {
-			service.Image = c.Image
+			service.Image = c.Image()
 		}
 		model.Services[c.Service] = service
 	}

@@ -23,7 +23,7 @@ const mostRenewed = 100
 func (u *upgrade) isOptional(c *change) bool {
 	name := c.want.GetName()
 	return c.want.GetKind() == kindClaim && c.live == nil && slices.ContainsFunc(u.changes, func(of *change) bool {
-		return of.planned != nil && replica.OfClaim(of.planned, name) > 0 && !mounts(of.planned.template.Spec, name)
+		return of.planned != nil && replica.OfClaim(of.planned, name) > 0 && !mounts(of.planned.Template.Spec, name)
 	})
 }
 
@@ -41,7 +41,7 @@ func (u *upgrade) doesWithout(c *change, failure error) bool {
 // renewIDs gives the replicas that a change scales away other IDs for when they come back.
 func (u *upgrade) renewIDs(ctx context.Context, c *change) error {
 	labels, renewal := map[string]any{}, rand.Text()[:8]
-	for n := c.planned.Replicas + 1; c.running.kind == kindDeployment && n <= min(c.running.Replicas, mostRenewed); n++ {
+	for n := c.planned.Replicas + 1; c.running.Kind == kindDeployment && n <= min(c.running.Replicas, mostRenewed); n++ {
 		labels[replica.RenewedPrefix+strconv.Itoa(int(n))] = renewal
 	}
 	if len(labels) == 0 {
@@ -53,7 +53,7 @@ func (u *upgrade) renewIDs(ctx context.Context, c *change) error {
 // pruneReplicas deletes the claims of the replicas that are scaled away, so that new ones begin empty. That of the first
 // stays, as at `down`.
 func (u *upgrade) pruneReplicas(ctx context.Context) error {
-	for _, c := range filter(u.changes, func(c *change) bool { return c.planned != nil && c.planned.kind == kindDeployment }) {
+	for _, c := range filter(u.changes, func(c *change) bool { return c.planned != nil && c.planned.Kind == kindDeployment }) {
 		surplus := func(claim *v1.PersistentVolumeClaim) bool {
 			n, _ := strconv.Atoi(claim.Annotations[replica.NumberAnnotation]) // or 0
 			return n > max(int(c.planned.Replicas), 1) && ownerOf(claim) != "" && claim.Labels[compose.ServiceLabel] == c.planned.Name
@@ -64,8 +64,8 @@ func (u *upgrade) pruneReplicas(ctx context.Context) error {
 		var staying []*v1.Pod
 		err := u.until(ctx, func(s *snapshot) (bool, error) {
 			if w := s.workload(c.key()); w != nil && !u.client.DryRun {
-				staying = filter(w.pods, replica.Live)
-				return len(w.current) <= int(c.planned.Replicas), nil
+				staying = filter(w.Pods, replica.Live)
+				return len(w.Current) <= int(c.planned.Replicas), nil
 			}
 			return true, nil
 		})

@@ -19,8 +19,8 @@ import (
 func (u *user) ownClaims() map[int]types.UID {
 	s, all := u.look(kindClaim), map[int]types.UID{}
 	for _, c := range s.containers(nil) {
-		for _, claim := range health.Claims(&c.pod.Spec) {
-			all[c.Index] = s.objects[key{kindClaim, claim}].GetUID()
+		for _, claim := range health.Claims(&c.Pod.Spec) {
+			all[c.Number] = s.objects[key{kindClaim, claim}].GetUID()
 		}
 	}
 	return all
@@ -47,7 +47,7 @@ func TestEachReplicaKeepsItsAnonymousVolume(t *testing.T) {
 		if err := p.patch(ctx, key{kindDeployment, "a"}, 4, "spec", "replicas"); err != nil {
 			return err
 		}
-		return p.until(ctx, func(s *snapshot) (bool, error) { return len(s.workloads[0].current) == 4, nil })
+		return p.until(ctx, func(s *snapshot) (bool, error) { return len(s.workloads[0].Current) == 4, nil })
 	}))
 	if now := u.ownClaims(); len(now) != 3 {
 		t.Fatalf("a replica without a claim has made %v", now)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
@@ -70,9 +71,9 @@ type restarter struct {
 func (r *restarter) resume(ctx context.Context, s *snapshot, companions []unit) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTime)
 	defer cancel()
-	var ran []Container
+	var ran []container.Container
 	for _, u := range companions {
-		ran = append(ran, filter(s.containersOf(u), func(c Container) bool { return c.State == Running && !r.has(c) })...)
+		ran = append(ran, filter(s.containersOf(u), func(c container.Container) bool { return c.State == container.Running && !r.has(c) })...)
 	}
 	return r.Project.orders(podoptions.VerbStart, dockerwire.OrderRequest{}).give(ctx, ran, "Starting")
 }
@@ -126,7 +127,7 @@ func (r *restarter) isFree(s *snapshot, u unit) (bool, error) {
 }
 
 // due are the containers whose turn has come. They are ordered side by side.
-func (r *restarter) due(s *snapshot) (all []Container) {
+func (r *restarter) due(s *snapshot) (all []container.Container) {
 	for _, u := range r.left {
 		free, _ := r.isFree(s, u) // the step fails for that error
 		if w := s.workload(u.key); free && w != nil && !r.getsNewPods(w) {
@@ -137,22 +138,22 @@ func (r *restarter) due(s *snapshot) (all []Container) {
 }
 
 func (r *restarter) getsNewPods(w *workload) bool {
-	return w.kind == kindJob || w.stopped || slices.Contains(r.anew, w.key())
+	return w.Kind == kindJob || w.Stopped || slices.Contains(r.anew, w.key())
 }
 
 // restarted tells whether containers that were ordered are all back, and then says so.
-func (r *restarter) restarted(all []Container) (done bool, _ error) {
-	if slices.ContainsFunc(all, func(c Container) bool { return !r.has(c) }) { // its turn has come only within this step
+func (r *restarter) restarted(all []container.Container) (done bool, _ error) {
+	if slices.ContainsFunc(all, func(c container.Container) bool { return !r.has(c) }) { // its turn has come only within this step
 		return false, nil
 	}
 	for _, c := range all {
 		// A pod that waits for its dependencies has not run, and starts by itself.
-		if done, err := r.done(c); !done && !podoptions.Gated(&c.pod.Spec) || err != nil {
+		if done, err := r.done(c); !done && !podoptions.Gated(&c.Pod.Spec) || err != nil {
 			return false, err
 		}
 	}
 	for _, c := range all {
-		report := podoptions.ReportOf(c.pod, c.Container)
+		report := podoptions.ReportOf(c.Pod, c.Spec.Name)
 		if err := cmp.Or(report.PreStop.Err(), report.PostStart.Err()); err != nil && !r.client.DryRun {
 			r.hooks = errors.Join(r.hooks, fmt.Errorf("%s %w", c.Service, err))
 		}

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/execwire"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
@@ -56,7 +57,7 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 	if err != nil {
 		return "", err
 	}
-	name = pod.firstName()
+	name = pod.FirstName()
 	if p.client.DryRun {
 		p.progress("Container", name, "Created")
 		return name, nil
@@ -136,14 +137,14 @@ func (p *Project) prepareRun(ctx context.Context, model *types.Project, o RunOpt
 
 // sortLeftovers removes the orphans and the ended containers of earlier calls, or warns of them.
 func (u *upgrade) sortLeftovers(o RunOptions) {
-	ended := filter(u.before.oneOffs, func(w *workload) bool { return w.finished })
+	ended := filter(u.before.oneOffs, func(w *workload) bool { return w.Finished })
 	orphans := filter(u.before.workloads, func(w *workload) bool { return isOrphan(w, u.model) })
 	if o.RemoveOrphans {
 		u.leaving = append(orphans, ended...)
 	} else if !o.IgnoreOrphans {
 		if u.warnOfOrphans(orphans); len(ended) > 0 {
 			u.warn("", "found %d orphan containers of earlier runs, such as %s: `rookery compose rm` removes them, "+
-				"and --rm leaves none", len(ended), ended[0].firstName())
+				"and --rm leaves none", len(ended), ended[0].FirstName())
 		}
 	}
 }
@@ -222,24 +223,24 @@ func (p *Project) createPod(ctx context.Context, pod *object) error {
 // attend connects the streams to a container that has started, and returns when it has ended. Its output comes from its
 // log, which also has what it wrote before anything could attach.
 func (p *Project) attend(ctx context.Context, w *workload, streams Streams) error {
-	container := w.Services[0].Container
+	c := w.Containers()[0]
 	attached, detach := context.WithCancel(ctx)
 	defer detach()
 	output, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	if streams.Stdin != nil {
 		in := Streams{Stdin: streams.Stdin, Stdout: io.Discard, Tty: streams.Tty, TerminalSizeQueue: streams.TerminalSizeQueue}
-		options := &v1.PodAttachOptions{Container: container, Stdin: true, Stdout: true, TTY: streams.Tty}
+		options := &v1.PodAttachOptions{Container: c.Spec.Name, Stdin: true, Stdout: true, TTY: streams.Tty}
 		go func() { // it is not waited for: a read of Stdin cannot be ended
 			err := p.stream(attached, w.Name, "attach", in, options)
-			if err != nil && p.needsInput(attached, Container{Pod: w.Name, Container: container}, err) {
+			if err != nil && p.needsInput(attached, c, err) {
 				fail(fmt.Errorf("attach to its input: %w", err))
 			}
 		}()
 	}
 	outputs := []*logCopy{{stream: v1.LogStreamStdout, to: streams.Stdout}, {stream: v1.LogStreamStderr, to: streams.Stderr}}
 	read := func(l *logCopy) (io.ReadCloser, error) {
-		options := &v1.PodLogOptions{Container: container, Follow: true, Stream: &l.stream}
+		options := &v1.PodLogOptions{Container: c.Spec.Name, Follow: true, Stream: &l.stream}
 		return p.api.CoreV1().Pods(p.Namespace).GetLogs(w.Name, options).Stream(output)
 	}
 	follow := func(_ int, l *logCopy) error {
@@ -258,9 +259,9 @@ func (p *Project) attend(ctx context.Context, w *workload, streams Streams) erro
 		if now == nil {
 			return true, fmt.Errorf("%s was removed before it ended", w.key())
 		}
-		c := now.containers()[0]
-		code = c.ExitCode
-		return c.State == Exited, nil
+		ended := now.Containers()[0]
+		code = ended.ExitCode
+		return ended.State == container.Exited, nil
 	})
 	if err != nil {
 		return err
@@ -273,7 +274,7 @@ func (p *Project) attend(ctx context.Context, w *workload, streams Streams) erro
 
 // needsInput reports whether a container still runs after a failure to attach to it. A peer refuses to attach to a
 // container that has ended, and under load the pod's status can say so much later.
-func (p *Project) needsInput(ctx context.Context, c Container, failure error) bool {
+func (p *Project) needsInput(ctx context.Context, c container.Container, failure error) bool {
 	patience := outage
 	if errors.Is(failure, execwire.ErrBroken) || apierrors.IsForbidden(failure) {
 		patience = tellAfter

@@ -66,9 +66,9 @@ func (u *upgrade) addChanges(objects []*object, chosen []*workload, needed func(
 			return err
 		}
 		if u.client.Unattended != nil && c.planned != nil && c.running != nil {
-			c.describe(c.planned.withHashesOf(c.running))
+			c.describe(withHashesOf(c.planned.Description, c.running))
 		}
-		if u.options.NoStart && c.planned != nil && (c.running == nil || c.running.stopped) {
+		if u.options.NoStart && c.planned != nil && (c.running == nil || c.running.Stopped) {
 			if err := c.keepStopped(); err != nil {
 				return err
 			}
@@ -102,7 +102,7 @@ func (u *upgrade) sortRunning(chosen []*workload) {
 	}
 	u.others = append(u.others, filter(u.before.oneOffs, (*workload).isActive)...)
 	if u.options.RemoveOrphans {
-		u.leaving = append(u.leaving, filter(u.before.oneOffs, func(w *workload) bool { return w.finished })...)
+		u.leaving = append(u.leaving, filter(u.before.oneOffs, func(w *workload) bool { return w.Finished })...)
 	}
 	if !u.options.IgnoreOrphans {
 		u.warnOfOrphans(orphans)
@@ -125,7 +125,7 @@ func (p *Project) warnOfOrphans(orphans []*workload) {
 }
 
 func (w *workload) mounts(claim string) bool {
-	return mounts(w.template.Spec, claim) || replica.OfClaim(w, claim) > 0
+	return mounts(w.Template.Spec, claim) || replica.OfClaim(w, claim) > 0
 }
 
 func mounts(spec v1.PodSpec, claim string) bool {

@@ -79,20 +79,20 @@ const sentKey = "content"
 // sentFile returns the single file that a container has at the target.
 func (s *snapshot) sentFile(w *workload, container string, use fileUse) (file sentFile, found bool) {
 	var name string
-	for _, c := range filter(w.template.Spec.Containers, func(c v1.Container) bool { return c.Name == container }) {
+	for _, c := range filter(w.Template.Spec.Containers, func(c v1.Container) bool { return c.Name == container }) {
 		for _, mount := range filter(c.VolumeMounts, func(m v1.VolumeMount) bool { return m.MountPath == use.target }) {
 			name = mount.Name
 		}
 	}
 	var items []v1.KeyToPath
-	for _, v := range filter(w.template.Spec.Volumes, func(v v1.Volume) bool { return v.Name == name }) {
+	for _, v := range filter(w.Template.Spec.Volumes, func(v v1.Volume) bool { return v.Name == name }) {
 		if v.Secret != nil {
 			items, file.content = v.Secret.Items, s.sentContent(key{kindSecret, v.Secret.SecretName})
 		} else if v.ConfigMap != nil {
 			items, file.content, use.ownMode = v.ConfigMap.Items, s.sentContent(key{kindConfigMap, v.ConfigMap.Name}), false
 		}
 	}
-	options, err := podoptions.Of(w.template.Annotations)
+	options, err := podoptions.Of(w.Template.Annotations)
 	if err != nil || len(items) != 1 || items[0].Key != sentKey || file.content == nil {
 		return file, false
 	}

@@ -8,13 +8,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/replica"
 )
 
 // shapes is [compose.Site.Several]: scaling leaves the containers alone that a service has.
 func (s *snapshot) shapes(model *types.Project) map[string]bool {
 	several := map[string]bool{}
-	for _, w := range filter(s.workloads, func(w *workload) bool { return w.kind == kindDeployment }) {
+	for _, w := range filter(s.workloads, func(w *workload) bool { return w.Kind == kindDeployment }) {
 		switch {
 		case metav1.HasAnnotation(w.ObjectMeta, replica.FirstAnnotation):
 			several[w.Name] = false
@@ -33,10 +34,10 @@ func (s *snapshot) shapes(model *types.Project) map[string]bool {
 func (s *snapshot) emptyDirs(model *types.Project) map[string][]string {
 	all := map[string][]string{}
 	for _, w := range s.workloads {
-		if w.kind != kindJob || slices.ContainsFunc(w.Services, func(m member) bool { return m.isEdited(model) }) {
+		if w.Kind != kindJob || slices.ContainsFunc(w.Services, func(m container.Member) bool { return isEdited(m, model) }) {
 			continue
 		}
-		for _, volume := range filter(w.template.Spec.Volumes, func(v v1.Volume) bool { return v.EmptyDir != nil }) {
+		for _, volume := range filter(w.Template.Spec.Volumes, func(v v1.Volume) bool { return v.EmptyDir != nil }) {
 			all[w.Name] = append(all[w.Name], volume.Name)
 		}
 	}
@@ -44,7 +45,7 @@ func (s *snapshot) emptyDirs(model *types.Project) map[string][]string {
 }
 
 // isEdited is false if that is not known.
-func (m member) isEdited(model *types.Project) bool {
+func isEdited(m container.Member, model *types.Project) bool {
 	service, enabled := model.Services[m.Service]
 	return enabled && m.ConfigHash != "" && m.ConfigHash != ConfigHash(service)
 }

@@ -8,6 +8,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
@@ -40,20 +41,19 @@ func (p *Project) read(live inventory) (*snapshot, error) {
 		return nil, err
 	}
 	s := &snapshot{objects: live, lost: filter(pods, podoptions.Lost)}
-	pods = slices.DeleteFunc(pods, podoptions.Lost)
 	for _, o := range live.of(append(workloadKinds(), kindPod)...) {
-		if !p.made(o) || s.isLost(o) || o.GetKind() == kindPod && o.GetLabels()[oneOffLabel] == "" {
+		if !p.made(o) || s.isLost(o) || o.GetKind() == kindPod && o.GetLabels()[container.OneOffLabel] == "" {
 			continue
 		}
 		w, err := readWorkload(p.Name, o)
 		if err != nil {
 			return nil, err
 		}
-		if w.kind == kindPod {
+		if w.Kind == kindPod {
 			s.oneOffs = append(s.oneOffs, w)
 			continue
 		}
-		w.adopt(pods, sets)
+		w.Adopt(pods, sets)
 		s.workloads = append(s.workloads, w)
 	}
 	return s, nil
@@ -86,7 +86,7 @@ func (s *snapshot) workload(k key) *workload {
 
 // running returns the workload of a service, or nil.
 func (s *snapshot) running(service string) *workload {
-	return first(s.workloads, func(w *workload) bool { return w.runs(service) })
+	return first(s.workloads, func(w *workload) bool { return w.Runs(service) })
 }
 
 // selected returns the workloads of these services; without any, all.
@@ -122,7 +122,7 @@ func (p *Project) Services(ctx context.Context) (names []string, _ error) {
 // noteCompanions says that services which were not named share the fate of those that were.
 func (p *Project) noteCompanions(chosen []*workload, services []string) {
 	for _, w := range chosen {
-		named := slices.IndexFunc(services, w.runs)
+		named := slices.IndexFunc(services, w.Runs)
 		for _, m := range w.Services {
 			if named >= 0 && !slices.Contains(services, m.Service) {
 				p.note(servicePath(m.Service), "is in one pod with %s, and starts and stops with it", services[named])

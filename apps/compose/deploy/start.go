@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
@@ -42,7 +43,7 @@ func (p *Project) Start(ctx context.Context, scope Scope, wait Wait) error {
 	}
 	var started []key
 	for _, w := range workloads {
-		if !w.isActive() && (w.stopped || w.finished) {
+		if !w.isActive() && (w.Stopped || w.Finished) {
 			if err := p.pinToHome(ctx, w, homes); err != nil {
 				return err
 			}
@@ -84,7 +85,7 @@ func (p *Project) beforeStarting(ctx context.Context, s *snapshot, all []*worklo
 	if err := p.checkStart(ctx, s, namesOf(idle...)); err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(idle, func(w *workload) bool { return w.stopped || w.finished }) {
+	if !slices.ContainsFunc(idle, func(w *workload) bool { return w.Stopped || w.Finished }) {
 		return nil, nil
 	}
 	return p.rememberHomes(ctx, s)
@@ -94,30 +95,32 @@ func (p *Project) beforeStarting(ctx context.Context, s *snapshot, all []*worklo
 // wait for its dependencies.
 func (p *Project) start(ctx context.Context, w *workload, services []string, inOrder bool) error {
 	switch {
-	case w.stopped, w.kind == kindJob && (w.finished || len(w.pods) > 0 && !w.isActive()): // its status may lag
+	case w.Stopped, w.Kind == kindJob && (w.Finished || len(w.Pods) > 0 && !w.isActive()): // its status may lag
 		return p.orderAnew(ctx, w, podoptions.VerbStart, nil)
-	case w.kind == kindJob && w.blockedOnPeer(): // the cause may be mended
+	case w.Kind == kindJob && w.blockedOnPeer(): // the cause may be mended
 		return p.orderAnew(ctx, w, podoptions.VerbRestart, nil)
-	case w.kind == kindJob:
+	case w.Kind == kindJob:
 		return nil
 	}
-	all := filter(w.currentContainers(), func(c Container) bool { return slices.Contains(services, c.Service) })
+	all := filter(w.CurrentContainers(), func(c container.Container) bool { return slices.Contains(services, c.Service) })
 	if err := p.release(ctx, w, services, all); err != nil {
 		return err
 	}
-	waits := func(c Container) bool {
-		return c.final || c.order.Halts() || c.hookFailure() != nil || c.blockedOnPeer()
+	waits := func(c container.Container) bool {
+		return c.Final || c.Order.Halts() || hookFailure(c) != nil || blockedOnPeer(c)
 	}
 	return p.orders(podoptions.VerbStart, dockerwire.OrderRequest{AfterDependencies: inOrder}).give(ctx, filter(all, waits), "Starting")
 }
 
 // release lets the next pods of a workload run these services, although a user has stopped them. An order does that for
 // the containers that get one.
-func (p *Project) release(ctx context.Context, w *workload, services []string, ordered []Container) error {
+func (p *Project) release(ctx context.Context, w *workload, services []string, ordered []container.Container) error {
 	labels := map[string]any{}
 	for label, number := range replica.Halted(w) {
 		for _, m := range w.Services {
-			has := func(c Container) bool { return c.Service == m.Service && c.Index == number && c.order.Halts() }
+			has := func(c container.Container) bool {
+				return c.Service == m.Service && c.Number == number && c.Order.Halts()
+			}
 			if label == replica.HaltedLabel(m.Container, number) && slices.Contains(services, m.Service) && !slices.ContainsFunc(ordered, has) {
 				labels[label] = nil
 			}

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
@@ -69,7 +70,7 @@ func (t *stopper) step(ctx context.Context, s *snapshot) error {
 	if len(free) == 0 { // descriptions that were written by hand may have a cycle
 		free = t.left
 	}
-	var all []Container
+	var all []container.Container
 	for _, u := range free {
 		all = append(all, filter(s.containersOf(u), t.concerns)...)
 	}
@@ -78,7 +79,7 @@ func (t *stopper) step(ctx context.Context, s *snapshot) error {
 		return err
 	}
 	for _, u := range free {
-		containers := filter(s.containersOf(u), func(c Container) bool { return c.pod == nil || t.has(c) })
+		containers := filter(s.containersOf(u), func(c container.Container) bool { return c.Pod == nil || t.has(c) })
 		if slices.ContainsFunc(containers, t.goesOn) || t.endsHidden(s.workload(u.key), u) {
 			continue
 		}
@@ -95,17 +96,17 @@ func (t *stopper) step(ctx context.Context, s *snapshot) error {
 }
 
 // concerns tells whether a container gets the order. One that has ended by itself is told to stay so.
-func (t *stopper) concerns(c Container) bool {
-	return c.pod != nil && !hasEnded(c.pod) && (t.verb == podoptions.VerbStop || c.runs())
+func (t *stopper) concerns(c container.Container) bool {
+	return c.Pod != nil && !hasEnded(c.Pod) && (t.verb == podoptions.VerbStop || c.Active())
 }
 
 // goesOn tells whether the end of a container is still to be waited for.
-func (t *stopper) goesOn(c Container) bool {
+func (t *stopper) goesOn(c container.Container) bool {
 	done, err := t.done(c)
 	switch {
-	case err != nil && health.Silenced(c.pod) && time.Since(t.began) < t.timeout(c.pod):
+	case err != nil && health.Silenced(c.Pod) && time.Since(t.began) < t.timeout(c.Pod):
 		return true // its daemon may only be restarting
-	case err != nil && health.Silenced(c.pod):
+	case err != nil && health.Silenced(c.Pod):
 		t.warn(servicePath(c.Service), "its peer %s is unreachable. If that is only cut off, the container there runs until "+
 			"it is back", c.Peer)
 	case err != nil:
@@ -124,36 +125,36 @@ func (t *stopper) timeout(pod *v1.Pod) time.Duration {
 
 // endsHidden tells whether a container of a unit still runs in a deleted pod, whose successor has taken its name.
 func (t *stopper) endsHidden(w *workload, u unit) bool {
-	return w != nil && !t.client.DryRun && slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool {
-		return pod.DeletionTimestamp != nil && !health.Silenced(pod) && statusOf(pod, u.Container).State.Running != nil
+	return w != nil && !t.client.DryRun && slices.ContainsFunc(w.Pods, func(pod *v1.Pod) bool {
+		return pod.DeletionTimestamp != nil && !health.Silenced(pod) && container.StatusOf(pod, u.Container).State.Running != nil
 	})
 }
 
-func (t *stopper) noteHook(c Container) {
-	if c.pod == nil || t.given[place{c.pod.UID, c.Container}].id == "" {
+func (t *stopper) noteHook(c container.Container) {
+	if c.Pod == nil || t.given[place{c.Pod.UID, c.Spec.Name}].id == "" {
 		return
 	}
-	if err := podoptions.ReportOf(c.pod, c.Container).PreStop.Err(); err != nil {
+	if err := podoptions.ReportOf(c.Pod, c.Spec.Name).PreStop.Err(); err != nil {
 		t.hooks = errors.Join(t.hooks, fmt.Errorf("%s %w", c.Service, err))
 	}
 }
 
 // keepStopped keeps a controller from making pods that would run: a Job's next try, or the replicas that are missing.
-func (t *stopper) keepStopped(ctx context.Context, w *workload, containers []Container) error {
-	waits := func(c Container) bool { return c.State == Created }
+func (t *stopper) keepStopped(ctx context.Context, w *workload, containers []container.Container) error {
+	waits := func(c container.Container) bool { return c.State == container.Created }
 	switch {
-	case w == nil || w.stopped || w.finished || w.kind == kindPod:
+	case w == nil || w.Stopped || w.Finished || w.Kind == kindPod:
 		return nil
-	case w.kind == kindJob && (w.retries || slices.ContainsFunc(containers, waits)):
+	case w.Kind == kindJob && (w.Retries || slices.ContainsFunc(containers, waits)):
 		err := t.suspend(ctx, w)
-		if apierrors.IsForbidden(err) && !slices.ContainsFunc(containers, func(c Container) bool { return c.pod == nil }) {
+		if apierrors.IsForbidden(err) && !slices.ContainsFunc(containers, func(c container.Container) bool { return c.Pod == nil }) {
 			return nil // an operator may not, and her orders hold for the next pods too
 		}
 		return err
 	}
 	labels := map[string]any{}
-	for _, c := range filter(containers, func(c Container) bool { return c.pod == nil && w.kind != kindJob }) {
-		labels[replica.HaltedLabel(c.Container, c.Index)] = podoptions.VerbStop
+	for _, c := range filter(containers, func(c container.Container) bool { return c.Pod == nil && w.Kind != kindJob }) {
+		labels[replica.HaltedLabel(c.Spec.Name, c.Number)] = podoptions.VerbStop
 	}
 	if len(labels) == 0 || t.verb == podoptions.VerbKill {
 		return nil
@@ -163,12 +164,12 @@ func (t *stopper) keepStopped(ctx context.Context, w *workload, containers []Con
 
 // isIdle tells whether nothing of the workload runs, nor will.
 func (w *workload) isIdle() bool {
-	whole := w.kind != kindJob && len(w.current) >= int(w.view.Wanted) // its controller makes no more pods
-	return (w.stopped || w.finished || whole) && w.view.Observed && !w.isActive()
+	whole := w.Kind != kindJob && len(w.Current) >= int(w.View.Wanted) // its controller makes no more pods
+	return (w.Stopped || w.Finished || whole) && w.View.Observed && !w.isActive()
 }
 
 func (w *workload) isActive() bool {
-	return slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool {
+	return slices.ContainsFunc(w.Pods, func(pod *v1.Pod) bool {
 		return !hasEnded(pod) && endedContainers(pod) < len(pod.Spec.Containers)
 	})
 }
@@ -180,7 +181,7 @@ func endedContainers(pod *v1.Pod) int {
 
 func (p *Project) announce(all []*workload, status string) {
 	for _, w := range all {
-		for _, c := range filter(w.containers(), func(c Container) bool { return !c.outgoing }) {
+		for _, c := range filter(w.Containers(), func(c container.Container) bool { return !c.Outgoing }) {
 			p.progress("Container", c.Name, status)
 		}
 	}
@@ -189,7 +190,7 @@ func (p *Project) announce(all []*workload, status string) {
 // suspend has a Job make no more pods. Its controller deletes those that have not ended, whose layers are kept.
 func (p *Project) suspend(ctx context.Context, w *workload) error {
 	patch := map[string]any{"spec": map[string]any{"suspend": true}}
-	if layers := rerun.Layers(w.pods); layers != "" {
+	if layers := rerun.Layers(w.Pods); layers != "" {
 		patch["metadata"] = map[string]any{"annotations": map[string]any{keptlayers.Annotation: layers}}
 	}
 	return p.patch(ctx, w.key(), patch)
@@ -198,7 +199,7 @@ func (p *Project) suspend(ctx context.Context, w *workload) error {
 // stopSwitch is the field by which a workload makes no pods, and its value. That is the state of a service which was
 // created and not started, or stopped by an earlier version.
 func stopSwitch(w *workload) (value any, path []string) {
-	switch w.kind {
+	switch w.Kind {
 	case kindJob:
 		return true, []string{"spec", "suspend"}
 	case kindDaemonSet:
@@ -209,7 +210,7 @@ func stopSwitch(w *workload) (value any, path []string) {
 
 // setStopTimeout gives the pods of a workload so many seconds to stop when its controller replaces them.
 func (p *Project) setStopTimeout(ctx context.Context, w *workload, seconds int64) error {
-	return each(w.pods, func(_ int, pod *v1.Pod) error {
+	return each(w.Pods, func(_ int, pod *v1.Pod) error {
 		err := p.patch(ctx, key{kindPod, pod.Name}, fmt.Sprint(seconds), "metadata", "annotations", podoptions.StopTimeoutAnnotation)
 		if apierrors.IsNotFound(err) {
 			return nil

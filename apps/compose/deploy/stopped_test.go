@@ -3,6 +3,9 @@ package deploy
 import (
 	"testing"
 
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/replica/keptlayers"
 )
 
@@ -20,7 +23,7 @@ func TestAnAnnotationLeadsToNoOtherPath(t *testing.T) {
 		{"h1", "u", "%2e%2e", false},
 	} {
 		listed := keptlayers.Pods(map[string]string{keptlayers.Annotation: tt.uid + "=" + tt.peer})
-		if got := (Container{Container: tt.container, kept: listed[0]}).isKept(); got != tt.want {
+		if got := isKept(container.Container{Spec: v1.Container{Name: tt.container}, Kept: listed[0]}); got != tt.want {
 			t.Errorf("%+v: asked %t", tt, got)
 		}
 	}

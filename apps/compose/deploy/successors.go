@@ -53,7 +53,7 @@ func (u *upgrade) refuseImpossible(ctx context.Context) error {
 
 // starts tells whether a change gives a workload other pods, or would if its update were not held.
 func (c *change) starts() bool {
-	return c.planned != nil && (c.newPods || c.running != nil && c.running.view.Held().Reason != "")
+	return c.planned != nil && (c.newPods || c.running != nil && c.running.View.Held().Reason != "")
 }
 
 // needed returns the changes that replace a ready service, also under another name, and those with new pods on which
@@ -64,7 +64,7 @@ func (s succession) needed() []*change {
 		all = append(all, c.planned)
 		served := func(w *workload) bool {
 			renamed := c.running == nil && slices.Contains(s.leaving, w) && isOrphan(w, s.model) // for all that one can tell
-			return w.kind != kindJob && (renamed || w.runsAny(c.planned.serviceNames())) && slices.ContainsFunc(w.pods, health.Ready)
+			return w.Kind != kindJob && (renamed || w.runsAny(c.planned.serviceNames())) && slices.ContainsFunc(w.Pods, health.Ready)
 		}
 		if c.starts() && c.planned.Annotations[health.UpdateCheckAnnotation] != "off" && slices.ContainsFunc(s.before.workloads, served) {
 			replacing = append(replacing, c.planned)
@@ -74,7 +74,7 @@ func (s succession) needed() []*change {
 		replacing = withAll(replacing, all, (*workload).dependsOn)
 	}
 	return filter(s.changes, func(c *change) bool {
-		return c.starts() && slices.Contains(replacing, c.planned) && (c.planned.view.Wanted > 0 || c.planned.kind == kindDaemonSet)
+		return c.starts() && slices.Contains(replacing, c.planned) && (c.planned.View.Wanted > 0 || c.planned.Kind == kindDaemonSet)
 	})
 }
 
@@ -91,10 +91,10 @@ func (s *succession) readSite(ctx context.Context) error {
 	}
 	s.site = successor.Site{Nodes: pointers.To(nodes.Items), Pods: pointers.To(pods.Items), Volumes: pointers.To(volumes.Items)}
 	for _, w := range s.leaving {
-		s.site = s.site.Without(w.pods...)
+		s.site = s.site.Without(w.Pods...)
 	}
 	for _, c := range filter(s.changes, func(c *change) bool { return c.starts() && c.running != nil }) {
-		s.site = s.site.Without(c.running.pods...)
+		s.site = s.site.Without(c.running.Pods...)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (s *succession) obstacle(ctx context.Context, c *change) (string, error) {
 		return "", err
 	case missing != "":
 		return fmt.Sprintf("%s. Create that in namespace %s, or correct its name", missing, s.Namespace), nil
-	case len(s.site.Nodes) == 0 || c.planned.kind == kindDaemonSet: // which tolerates more than its template says
+	case len(s.site.Nodes) == 0 || c.planned.Kind == kindDaemonSet: // which tolerates more than its template says
 		return "", nil
 	}
 	var err error
@@ -126,12 +126,12 @@ func (s *succession) obstacle(ctx context.Context, c *change) (string, error) {
 	}
 	if c.startsFirst() {
 		beside := s.site
-		beside.Pods = slices.Concat(beside.Pods, c.running.pods)
+		beside.Pods = slices.Concat(beside.Pods, c.running.Pods)
 		if _, err := beside.Places(pod); err != nil {
 			return fmt.Sprintf("while the old one runs, %v. Make room, or set deploy.update_config.order to stop-first", err), nil
 		}
 	}
-	if len(places) == 1 && c.planned.kind != kindJob { // that room is certain to be taken
+	if len(places) == 1 && c.planned.Kind != kindJob { // that room is certain to be taken
 		s.site = s.site.With(pod, places[0])
 	}
 	return "", nil
@@ -142,7 +142,7 @@ func (s *succession) obstacle(ctx context.Context, c *change) (string, error) {
 func (s *succession) diskObstacle(ctx context.Context, c *change, places []string) (string, error) {
 	for _, peer := range places {
 		isThere := func(pod *v1.Pod) bool { return pod.Spec.NodeName == peer }
-		if len(places) > 1 && (c.running == nil || !slices.ContainsFunc(c.running.pods, isThere)) {
+		if len(places) > 1 && (c.running == nil || !slices.ContainsFunc(c.running.Pods, isThere)) {
 			continue
 		}
 		if fault, err := s.diskFault(ctx, peer); err != nil {
@@ -156,17 +156,17 @@ func (s *succession) diskObstacle(ctx context.Context, c *change, places []strin
 
 // startsFirst tells whether the old pods of a change stay until a new one is ready.
 func (c *change) startsFirst() bool {
-	d, is := c.planned.view.Object.(*appsv1.Deployment)
+	d, is := c.planned.View.Object.(*appsv1.Deployment)
 	if !is || c.running == nil || c.action == replace || d.Spec.Strategy.RollingUpdate == nil {
 		return false
 	}
 	unavailable := d.Spec.Strategy.RollingUpdate.MaxUnavailable
-	return unavailable != nil && unavailable.String() == "0" && c.planned.view.Wanted >= c.running.view.Wanted
+	return unavailable != nil && unavailable.String() == "0" && c.planned.View.Wanted >= c.running.View.Wanted
 }
 
 // pod returns a pod of the planned workload, with the defaults and the priority of its dry run if it has had one.
 func (c *change) pod() *v1.Pod {
-	pod := &v1.Pod{ObjectMeta: *c.planned.template.ObjectMeta.DeepCopy(), Spec: *c.planned.template.Spec.DeepCopy()}
+	pod := &v1.Pod{ObjectMeta: *c.planned.Template.ObjectMeta.DeepCopy(), Spec: *c.planned.Template.Spec.DeepCopy()}
 	if c.admitted != nil {
 		volumes := pod.Spec.Volumes // a dry run has others
 		pod.Spec = *c.admitted.Spec.DeepCopy()

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/node/placement/successor"
 )
@@ -48,8 +49,8 @@ func TestTheServicesOfAnUpdateShareTheRoom(t *testing.T) {
 		}
 		old := &v1.Pod{Spec: d.Spec.Template.Spec}
 		old.Name, old.Spec.NodeName = name+"-old", "a"
-		c := &change{want: &object{}, planned: &workload{}, running: &workload{pods: []*v1.Pod{old}, view: health.WorkloadOf(d)}}
-		c.planned.readDeployment(d)
+		planned, _ := container.WorkloadOf("", d)
+		c := &change{want: &object{}, planned: &workload{*planned}, running: &workload{container.Workload{Pods: []*v1.Pod{old}, View: health.WorkloadOf(d)}}}
 		return c
 	}
 	s := succession{upgrade: &upgrade{Project: &Project{}}, site: successor.Site{Nodes: []*v1.Node{node}}}

@@ -116,7 +116,7 @@ func TestAConfinedProjectReadsTheTimeZoneAndNoMore(t *testing.T) {
 	u.must(u.up(text, UpOptions{}))
 	u.must(u.up(text, UpOptions{}))
 	u.wantNoWrites()
-	template := u.look().workloads[0].template
+	template := u.look().workloads[0].Template
 	needs, err := confinement.NeedsOf([]confinement.Workload{{Kind: "deployment", Name: "web", Template: &template}})
 	if u.must(err); len(needs.Machine) > 0 || !needs.TimeZone {
 		t.Errorf("it needs %+v", needs)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/compose/facts"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/apps/compose/images"
 	"github.com/rundigitalplatform/rookery/apps/compose/survey"
 )
@@ -43,8 +44,8 @@ func (u *upgrade) declare(ctx context.Context) error {
 	}
 	running := map[string]string{}
 	for _, w := range u.before.workloads {
-		for _, c := range slices.Concat(w.template.Spec.InitContainers, w.template.Spec.Containers) {
-			for _, m := range filter(w.Services, func(m member) bool { return m.Container == c.Name }) {
+		for _, c := range slices.Concat(w.Template.Spec.InitContainers, w.Template.Spec.Containers) {
+			for _, m := range filter(w.Services, func(m container.Member) bool { return m.Container == c.Name }) {
 				running[m.Service] = c.Image
 			}
 		}
@@ -94,15 +95,15 @@ func (p *Project) rehearseAll(ctx context.Context, model *types.Project, removeO
 		return nil, err
 	}
 	if removeOrphans {
-		u.leaving = append(filter(u.leaving, func(w *workload) bool { return w.kind != kindPod }), u.disabled()...)
-		u.others = filter(u.others, func(w *workload) bool { return w.kind == kindPod })
+		u.leaving = append(filter(u.leaving, func(w *workload) bool { return w.Kind != kindPod }), u.disabled()...)
+		u.others = filter(u.others, func(w *workload) bool { return w.Kind == kindPod })
 	}
 	return u, u.rehearse(ctx)
 }
 
 // disabled are the workloads of services whose profiles are no longer enabled.
 func (u *upgrade) disabled() []*workload {
-	return filter(u.others, func(w *workload) bool { return w.kind != kindPod })
+	return filter(u.others, func(w *workload) bool { return w.Kind != kindPod })
 }
 
 // Converge is [Project.Up] with --remove-orphans that waits for no container to start. If nothing differs, it starts
@@ -117,7 +118,7 @@ func (p *Project) Converge(ctx context.Context, model *types.Project, retry bool
 	record := first(u.changes, func(c *change) bool { return c.key() == key{kindConfigMap, recordName} })
 	if len(u.leaving) == 0 && !slices.ContainsFunc(u.changes, func(c *change) bool {
 		return c.action != keep && c != record ||
-			retry && c.running != nil && c.running.kind == kindJob && c.running.view.Failure != ""
+			retry && c.running != nil && c.running.Kind == kindJob && c.running.View.Failure != ""
 	}) {
 		return errors.Join(u.write(ctx, record), u.beforeStart(ctx), u.prune(ctx)) // an interrupted run may have left these
 	}
@@ -133,8 +134,8 @@ func (p *Project) Converge(ctx context.Context, model *types.Project, retry bool
 // hasDoneItsWork tells whether a workload is a Job, or its containers have ended with 0 by themselves. A change of
 // other services does not run it again while nobody watches.
 func (w *workload) hasDoneItsWork() bool {
-	return w.kind == kindJob || !w.stopped && !slices.ContainsFunc(w.containers(), func(c Container) bool {
-		return !c.final || c.ExitCode != 0 || c.order.Halts()
+	return w.Kind == kindJob || !w.Stopped && !slices.ContainsFunc(w.Containers(), func(c container.Container) bool {
+		return !c.Final || c.ExitCode != 0 || c.Order.Halts()
 	})
 }
 

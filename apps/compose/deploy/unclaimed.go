@@ -24,7 +24,7 @@ func (u *upgrade) warnOfUnclaimedReplicas() {
 			continue
 		}
 		unclaimed := func(v v1.Volume) bool { return v.EmptyDir != nil && claims[v.Name] != "" }
-		for _, pod := range running.current {
+		for _, pod := range running.Current {
 			if n := replica.Number(pod); n <= int(*planned.Spec.Replicas) && slices.ContainsFunc(pod.Spec.Volumes, unclaimed) {
 				u.plan.Findings = append(u.plan.Findings, compose.Finding{
 					Severity: compose.Warning, Path: servicePath(running.Services[0].Service),

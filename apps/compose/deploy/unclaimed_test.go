@@ -18,7 +18,7 @@ func TestAReplicaWithoutItsClaimIsNamed(t *testing.T) {
 	scale := []byte(`{"spec": {"replicas": 2}}`)
 	_, err := admin.AppsV1().Deployments(u.name).Patch(t.Context(), "a", types.MergePatchType, scale, metav1.PatchOptions{})
 	u.must(err)
-	poll.Until(t, patience, "the second replica exists", func() bool { return len(u.look().workloads[0].current) == 2 })
+	poll.Until(t, patience, "the second replica exists", func() bool { return len(u.look().workloads[0].Current) == 2 })
 	u.must(u.up(fmt.Sprintf(file, 2), UpOptions{}))
 	u.wantSaid("replica 2 was started without claims")
 }

@@ -1,11 +1,15 @@
 package deploy
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/rundigitalplatform/rookery/api/container"
+)
 
 // unit is one service of a workload, with all its replicas: what a verb acts on.
 type unit struct {
 	key
-	member
+	container.Member
 }
 
 // units returns those of these services, or of all, each after those that it depends on.
@@ -29,9 +33,9 @@ func unitsOf(all []*workload) (units []unit) {
 func (u unit) is(other unit) bool { return u.key == other.key && u.Service == other.Service }
 
 // containersOf returns none if the unit's workload is gone.
-func (s *snapshot) containersOf(u unit) []Container {
+func (s *snapshot) containersOf(u unit) []container.Container {
 	if w := s.workload(u.key); w != nil {
-		return filter(w.containers(), func(c Container) bool { return c.Service == u.Service })
+		return filter(w.Containers(), func(c container.Container) bool { return c.Service == u.Service })
 	}
 	return nil
 }
@@ -39,10 +43,10 @@ func (s *snapshot) containersOf(u unit) []Container {
 // needs returns the services that a unit depends on, directly or not.
 func (s *snapshot) needs(u unit) map[string]bool {
 	needed, all := map[string]bool{}, unitsOf(s.workloads)
-	for open := []member{u.member}; len(open) > 0; open = open[1:] {
+	for open := []container.Member{u.Member}; len(open) > 0; open = open[1:] {
 		for _, other := range all {
 			if _, direct := open[0].DependsOn[other.Service]; direct && !needed[other.Service] {
-				needed[other.Service], open = true, append(open, other.member)
+				needed[other.Service], open = true, append(open, other.Member)
 			}
 		}
 	}
@@ -62,7 +66,7 @@ func (s *snapshot) companions(u unit) []unit {
 func (p *Project) withCompanions(s *snapshot, units []unit) []unit {
 	for _, owner := range units {
 		for _, u := range s.companions(owner) {
-			if !slices.ContainsFunc(units, u.is) && slices.ContainsFunc(s.containersOf(u), Container.runs) {
+			if !slices.ContainsFunc(units, u.is) && slices.ContainsFunc(s.containersOf(u), container.Container.Active) {
 				p.note(servicePath(u.Service), "is in the network of %s, and ends with it", owner.Service)
 				units = append(units, u)
 			}

@@ -116,7 +116,7 @@ func TestUpUndoesEditsButNotRestarts(t *testing.T) {
 	u.wantNoWrites()
 	edit(`{"spec": {"template": {"spec": {"containers": [{"name": "a", "env": [{"name": "STRAY", "value": "1"}]}]}}}}`)
 	u.must(u.up(file, UpOptions{}))
-	if template := jsonOf(u.look().running("a").template); strings.Contains(template, "STRAY") {
+	if template := jsonOf(u.look().running("a").Template); strings.Contains(template, "STRAY") {
 		t.Errorf("a variable that the file lacks has stayed: %s", template)
 	} else if !strings.Contains(template, "image-digests") {
 		t.Errorf("a newer image was undone: %s", template)
@@ -204,8 +204,8 @@ func TestAPodOfAnEarlierVersionIsSplitByAnEdit(t *testing.T) {
 			t.Fatalf("after %+v there are %d workloads", step, len(u.look().workloads))
 		}
 	}
-	before := u.look().running("vpn").pods[0].UID
-	if u.must(u.up(fmt.Sprintf(file, "a3"), UpOptions{})); u.look().running("vpn").pods[0].UID != before {
+	before := u.look().running("vpn").Pods[0].UID
+	if u.must(u.up(fmt.Sprintf(file, "a3"), UpOptions{})); u.look().running("vpn").Pods[0].UID != before {
 		t.Error("an edit of a guest has replaced the owner")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/alias"
 	"github.com/rundigitalplatform/rookery/api/carried"
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
@@ -76,8 +77,8 @@ func TestScalingLeavesTheOthersAlone(t *testing.T) {
 		t.Helper()
 		u.must(u.up(fmt.Sprintf(`services: {a: {image: a, volumes: [/anonymous], scale: %d}}`, replicas), o))
 		for i, c := range u.look().containers(nil) {
-			claims := len(health.Claims(&c.pod.Spec))
-			if ids = append(ids, c.ID); c.Index != i+1 || c.State != Running || claims != 1 {
+			claims := len(health.Claims(&c.Pod.Spec))
+			if ids = append(ids, c.ID); c.Number != i+1 || c.State != container.Running || claims != 1 {
 				t.Fatalf("with %d replicas, %s is %s and has %d claims", replicas, c.Name, c.State, claims)
 			}
 		}
@@ -100,11 +101,11 @@ func TestAServiceWithoutPodsStartsWithItsLayers(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, "earlier")
 	u.must(u.up(`services: {a: {image: a}}`, UpOptions{}))
-	kept := keptlayers.List(u.look().workloads[0].pods)
+	kept := keptlayers.List(u.look().workloads[0].Pods)
 	u.must(u.do(func(ctx context.Context, p *Project) error {
 		w := u.look().workloads[0]
 		return errors.Join(p.patch(ctx, w.key(), kept, "metadata", "annotations", keptlayers.Annotation), p.patch(ctx, w.key(), 0, "spec", "replicas"),
-			p.until(ctx, func(s *snapshot) (bool, error) { return len(s.workloads[0].pods) == 0, nil }))
+			p.until(ctx, func(s *snapshot) (bool, error) { return len(s.workloads[0].Pods) == 0, nil }))
 	}))
 	u.wantStates("a exited")
 	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Start(ctx, Scope{}, Wait{}) }))
@@ -132,12 +133,12 @@ services:
 	u.must(poll.Retry(t.Context(), patience, 10*time.Millisecond, func() error {
 		return u.do(func(ctx context.Context, p *Project) error { return p.Stop(ctx, nil, nil) })
 	}))
-	u.wantStates("a exited, job exited, late exited")
+	u.wantStates("a exited, job exited, late created")
 	u.must(u.do(func(ctx context.Context, p *Project) error {
 		return errors.Join(p.WarnOfEdits(ctx, u.model(file), nil), p.Start(ctx, Scope{}, Wait{}))
 	}))
 	job := u.look().containers([]string{"job"})[0]
-	if job.ID != before.ID || job.Pod == before.Pod || job.pod.Annotations[keptlayers.Annotation] != keptlayers.List([]*v1.Pod{before.pod}) {
+	if job.ID != before.ID || job.Pod == before.Pod || job.Pod.Annotations[keptlayers.Annotation] != keptlayers.List([]*v1.Pod{before.Pod}) {
 		t.Errorf("the Job has run as %+v, and then as %+v", before, job)
 	}
 	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Restart(ctx, Scope{}, false, nil) }))
@@ -164,7 +165,7 @@ func TestAJobKeepsItsAnonymousVolumesAsTheyAre(t *testing.T) {
 		label            string
 	}{{2, 0, "first"}, {1, 0, "first"}, {1, 1, "edited"}} {
 		u.must(u.up(fmt.Sprintf(file, c.replicas, c.label), UpOptions{}))
-		if claims := health.Claims(&u.look().workloads[0].template.Spec); len(claims) != c.claims {
+		if claims := health.Claims(&u.look().workloads[0].Template.Spec); len(claims) != c.claims {
 			t.Errorf("%+v: its claims are %v", c, claims)
 		}
 	}
@@ -186,7 +187,7 @@ func TestCreateStartsNothing(t *testing.T) {
 	u.must(u.up(shop, UpOptions{}))
 	u.must(u.up(shop, UpOptions{NoStart: true, ForceRecreate: true, Services: []string{"web"}}))
 	created, s := u.look().containers([]string{"web"})[0], u.look()
-	if created.pod != nil || !s.running("migrate").finished || !s.running("db").isActive() {
+	if created.Pod != nil || !s.running("migrate").Finished || !s.running("db").isActive() {
 		t.Errorf("after create, the containers are %+v", s.containers(nil))
 	}
 	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Start(ctx, Scope{}, Wait{}) }))
@@ -284,7 +285,7 @@ volumes: {data: }`)
 	u.must(run(RunOptions{Service: model.Services["web"], Name: "once"}))
 	u.wantStates("db running, web running")
 	s := u.look(kindService)
-	pod := s.oneOffs[0].pods[0]
+	pod := s.oneOffs[0].Pods[0]
 	if len(s.workloads) != 1 || pod.Labels[compose.ServiceLabel] == "web" || len(podoptions.Networks(pod.Labels)) != 1 {
 		t.Errorf("there are %d workloads, and the pod has the labels %v", len(s.workloads), pod.Labels)
 	}

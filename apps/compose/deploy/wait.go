@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
@@ -70,8 +71,8 @@ func (p *Project) starter(before *snapshot, keys []key, wait Wait) *starter {
 		retried: map[key]int64{},
 	}
 	for _, c := range before.containers(nil) {
-		t.before[c.run] = true
-		if hook := c.hookFailure(); hook != nil {
+		t.before[c.Run] = true
+		if hook := hookFailure(c); hook != nil {
 			t.before[hook.end.ContainerID] = true
 		}
 	}
@@ -130,21 +131,21 @@ func (t *starter) step(ctx context.Context, s *snapshot) (done bool, _ error) {
 
 // checkCourse fails if the workload is no longer what the verb has made it.
 func (t *starter) checkCourse(k key, w *workload) error {
-	if w == nil || w.stopped || w.DeletionTimestamp != nil {
+	if w == nil || w.Stopped || w.DeletionTimestamp != nil {
 		return fmt.Errorf("%s was stopped or removed while it started", k)
 	}
 	template, seen := t.templates[k]
-	t.templates[k] = w.template
-	if seen && w.kind != kindPod && !equality.Semantic.DeepEqual(template, w.template) {
+	t.templates[k] = w.Template
+	if seen && w.Kind != kindPod && !equality.Semantic.DeepEqual(template, w.Template) {
 		return fmt.Errorf("%s was rolled back or changed while it started: see `rookery -n %s describe %[1]s`", k, t.Namespace)
 	}
 	return nil
 }
 
 func (t *starter) checkWorkload(ctx context.Context, s *snapshot, w *workload) error {
-	wanted := int(w.view.Wanted)
-	inSteps := w.Annotations[rollout.UpdateAnnotation] != "" && slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool {
-		return pod.DeletionTimestamp == nil && !slices.Contains(w.current, pod)
+	wanted := int(w.View.Wanted)
+	inSteps := w.Annotations[rollout.UpdateAnnotation] != "" && slices.ContainsFunc(w.Pods, func(pod *v1.Pod) bool {
+		return pod.DeletionTimestamp == nil && !slices.Contains(w.Current, pod)
 	})
 	if inSteps {
 		wanted = min(wanted, 1) // its steps may take hours, or wait for a person
@@ -152,11 +153,11 @@ func (t *starter) checkWorkload(ctx context.Context, s *snapshot, w *workload) e
 			t.Namespace, w.key())
 	}
 	pending := len(t.pending)
-	if w.kind == kindDeployment && !inSteps && len(filter(replica.Of(w.pods), func(r replica.Replica) bool { return !r.Outgoing })) > wanted {
+	if w.Kind == kindDeployment && !inSteps && len(filter(replica.Of(w.Pods), func(r replica.Replica) bool { return !r.Outgoing })) > wanted {
 		t.pending = append(t.pending, "the replicas that "+w.Services[0].Service+" has too many")
 		return nil
 	}
-	for _, c := range filter(w.currentContainers(), t.starts) {
+	for _, c := range filter(w.CurrentContainers(), t.starts) {
 		reached, err := t.checkContainer(w, c)
 		if err != nil {
 			return err
@@ -165,126 +166,120 @@ func (t *starter) checkWorkload(ctx context.Context, s *snapshot, w *workload) e
 			t.pending = append(t.pending, c.Name)
 		}
 	}
-	name := w.firstName()
-	if w.kind == kindDaemonSet && w.view.Observed && w.view.Wanted == 0 {
+	name := w.FirstName()
+	if w.Kind == kindDaemonSet && w.View.Observed && w.View.Wanted == 0 {
 		t.warn(servicePath(w.Services[0].Service), "runs nowhere, since no peer suits it: compare its deploy.placement "+
 			"with `rookery get nodes --show-labels`")
 	}
 	switch {
-	case w.kind == kindJob && t.Healthy && w.view.Failure != "":
+	case w.Kind == kindJob && t.Healthy && w.View.Failure != "":
 		return notCompleted(w, w.Services[0].Service)
-	case w.finished || w.view.Observed && len(w.current) >= wanted:
+	case w.Finished || w.View.Observed && len(w.Current) >= wanted:
 		return nil
-	case w.view.Failure != "":
-		return fmt.Errorf("%s does not start: %s", name, w.view.Failure)
+	case w.View.Failure != "":
+		return fmt.Errorf("%s does not start: %s", name, w.View.Failure)
 	case len(t.pending) > pending: // those containers say more
 		return nil
 	}
-	if missing := filter(w.containers(), func(c Container) bool { return c.pod == nil }); len(missing) > 0 {
+	if missing := filter(w.Containers(), func(c container.Container) bool { return c.Pod == nil }); len(missing) > 0 {
 		name = missing[0].Name
 	}
 	t.pending = append(t.pending, name)
-	step := fmt.Sprint(w.key(), len(w.current))
+	step := fmt.Sprint(w.key(), len(w.Current))
 	switch {
-	case w.view.Held().Reason != "":
+	case w.View.Held().Reason != "":
 		start, err := t.holdOf(ctx, s, w)
 		return cmp.Or(err, t.await(step, name, start))
-	case len(w.pods) > len(w.current) && len(w.current) < wanted: // else only its controller's word is missing
+	case len(w.Pods) > len(w.Current) && len(w.Current) < wanted: // else only its controller's word is missing
 		return t.await(step, name, updateOf(w))
 	}
 	return t.await(step, name, creationOf(s, w))
 }
 
-func (t *starter) starts(c Container) bool {
+func (t *starter) starts(c container.Container) bool {
 	return t.services == nil || slices.Contains(t.services, c.Service)
 }
 
-func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ error) {
-	if hook := c.hookFailure(); hook != nil && !t.before[hook.end.ContainerID] {
+func (t *starter) checkContainer(w *workload, c container.Container) (reached bool, _ error) {
+	if hook := hookFailure(c); hook != nil && !t.before[hook.end.ContainerID] {
 		return false, hook
 	}
-	if c.order.Stops() && !c.OneOff {
+	if c.Order.Stops() && !c.OneOff {
 		return false, fmt.Errorf("container %s was stopped while it started", c.Name)
 	}
-	if c.State == Created || c.pending {
+	if c.State == container.Created || c.Pending {
 		return t.checkUnstarted(w, c)
 	}
-	if message := health.StartError(c.pod, c.Container); message != "" && (c.final || !t.before[c.run]) {
+	if message := health.StartError(c.Pod, c.Spec.Name); message != "" && (c.Final || !t.before[c.Run]) {
 		if message = fmt.Sprintf("container %s cannot start: %s", c.Name, message); c.OneOff {
 			return false, exitFor(podoptions.NotStarted(message))
 		}
 		return false, errors.New(message)
 	}
-	if c.State == Running && !ptr.Deref(statusOf(c.pod, c.Container).Started, true) {
+	if c.State == container.Running && !ptr.Deref(c.Status.Started, true) {
 		return false, nil // its hooks run
 	}
-	if err := podoptions.ReportOf(c.pod, c.Container).PostStart.Err(); err != nil && !t.before[c.run] {
+	if err := podoptions.ReportOf(c.Pod, c.Spec.Name).PostStart.Err(); err != nil && !t.before[c.Run] {
 		return false, fmt.Errorf("%s %w", c.Service, err)
 	}
-	if t.before[c.run] && c.State == Running {
+	if t.before[c.Run] && c.State == container.Running {
 		t.sayOnce(c, "Running")
-	} else if !t.before[c.run] && !t.said[c.Name+"Running"] {
+	} else if !t.before[c.Run] && !t.said[c.Name+"Running"] {
 		t.sayOnce(c, "Started")
 	}
 	switch {
 	case !t.Healthy:
 		return true, nil
-	case w.kind == kindJob:
-		if w.finished {
+	case w.Kind == kindJob:
+		if w.Finished {
 			t.sayOnce(c, "Exited")
 		}
-		return w.finished, nil
-	case c.State == Running && c.Health == "" && !t.before[c.run] && !t.proven:
+		return w.Finished, nil
+	case c.State == container.Running && c.Health == "" && !t.before[c.Run] && !t.proven:
 		t.unproven = true
 		return true, nil
-	case c.State == Running && (c.Health == "" || c.Health == healthy):
+	case c.State == container.Running && (c.Health == "" || c.Health == container.Healthy):
 		t.sayOnce(c, "Healthy")
 		return true, nil
-	case c.State == Restarting && c.failure() == nil:
-		return false, t.await(string(c.pod.UID)+c.Container, c.Name, health.Start{Why: fmt.Sprintf("it exits with code %d, and is restarted", c.ExitCode)})
+	case c.State == container.Restarting && failure(c) == nil:
+		return false, t.await(string(c.Pod.UID)+c.Spec.Name, c.Name, health.Start{Why: fmt.Sprintf("it exits with code %d, and is restarted", c.ExitCode)})
 	}
 	t.sayOnce(c, "Waiting")
-	return false, c.failure()
+	return false, failure(c)
 }
 
 // checkUnstarted gives a container up when the cluster does. One without a peer is only warned of if another replica runs.
-func (t *starter) checkUnstarted(w *workload, c Container) (reached bool, _ error) {
-	start := startOf(c.pod, c.Container)
-	err := t.await(string(c.pod.UID)+c.Container, c.Name, start)
-	if !start.Unplaced || t.Healthy || len(w.current) < int(w.view.Wanted) {
+func (t *starter) checkUnstarted(w *workload, c container.Container) (reached bool, _ error) {
+	start := c.Start()
+	err := t.await(string(c.Pod.UID)+c.Spec.Name, c.Name, start)
+	if !start.Unplaced || t.Healthy || len(w.Current) < int(w.View.Wanted) {
 		return false, err
 	}
-	all := w.currentContainers()
+	all := w.CurrentContainers()
 	switch {
-	case slices.ContainsFunc(all, func(c Container) bool { return c.State == Running }) && (err != nil || health.Silenced(c.pod)):
+	case slices.ContainsFunc(all, func(c container.Container) bool { return c.State == container.Running }) && (err != nil || health.Silenced(c.Pod)):
 		t.warn(servicePath(c.Service), "%s waits, and the other replicas run: %s", c.Name, start.Why)
 		return true, nil
-	case slices.ContainsFunc(all, func(c Container) bool { return c.State == Created && !startOf(c.pod, c.Container).Unplaced }):
+	case slices.ContainsFunc(all, func(c container.Container) bool { return c.State == container.Created && !c.Start().Unplaced }):
 		return false, nil // that one may yet run
 	}
 	return false, err
 }
 
-// The values of [Container.Health] that end a wait.
-const (
-	healthy   = "healthy"
-	unhealthy = "unhealthy"
-)
-
-// failure is why a container will not become healthy; nil if it still may.
-func (c Container) failure() error {
-	switch {
-	case c.final, c.State == Restarting && (health.Patience{}).OfContainer(c.pod, statusOf(c.pod, c.Container)).Grade == health.Failed:
-		return fmt.Errorf("container %s exited (%d): see `rookery compose logs %s`", c.Name, c.ExitCode, c.Service)
-	case c.Health == unhealthy && c.output != "":
-		return fmt.Errorf("container %s is unhealthy: %s", c.Name, strings.TrimSpace(c.output))
-	case c.Health == unhealthy:
+// failure returns why a container will not become healthy; nil: it still may.
+func failure(c container.Container) error {
+	switch outcome := c.Progress().Meets(podoptions.WhenHealthy); {
+	case outcome == container.IsUnhealthy && c.Output != "":
+		return fmt.Errorf("container %s is unhealthy: %s", c.Name, strings.TrimSpace(c.Output))
+	case outcome == container.IsUnhealthy:
 		return fmt.Errorf("container %s is unhealthy", c.Name)
+	case outcome.Failed():
+		return fmt.Errorf("container %s exited (%d): see `rookery compose logs %s`", c.Name, c.ExitCode, c.Service)
 	}
 	return nil
 }
 
-func (t *starter) sayOnce(c Container, status string) {
+func (t *starter) sayOnce(c container.Container, status string) {
 	if !t.said[c.Name+status] && !c.OneOff {
 		t.said[c.Name+status] = true
 		t.progress("Container", c.Name, status)
@@ -308,7 +303,7 @@ func (t *starter) await(step, name string, start health.Start) error {
 		if object, ok := strings.CutPrefix(start.Why, "waits for "); ok {
 			status = "Waiting for " + object
 		}
-		t.sayOnce(Container{Name: name}, status)
+		t.sayOnce(container.Container{Name: name}, status)
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/execwire"
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/internal/testing/poll"
@@ -99,7 +100,7 @@ func TestAReplicaThatRunsDoesNotProlongTheWaitForAMissingOne(t *testing.T) {
 	u.must(u.up(`services: {a: {image: a}}`, UpOptions{}))
 	s := u.look()
 	w := s.workloads[0]
-	w.view.Wanted, w.view.Observed, w.view.Refused = 2, true, "exceeded quota"
+	w.View.Wanted, w.View.Observed, w.View.Refused = 2, true, "exceeded quota"
 	synctest.Test(t, func(t *testing.T) {
 		waiting := (&Project{client: Client{Report: &user{}}}).starter(s, nil, Wait{})
 		u.must(waiting.checkWorkload(t.Context(), s, w))
@@ -161,7 +162,7 @@ func TestCompletedJobOutlastsItsPod(t *testing.T) {
 	u.must(admin.CoreV1().Pods(u.name).DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
 	poll.Until(t, patience, "it has the time of its end", func() bool {
 		c := u.look().containers(nil)[0]
-		return c.Pod == "" && c.State == Exited && !c.Since.IsZero()
+		return c.PodName() == "" && c.State == container.Exited && !c.Since.IsZero()
 	})
 }
 
@@ -189,7 +190,7 @@ func TestForceRecreateReplacesPodsOfAnEarlierTemplate(t *testing.T) {
 	old := u.ids()["a"]
 	u.must(u.up(fmt.Sprintf(file, "unhealthy"), UpOptions{}))
 	u.must(u.up(fmt.Sprintf(file, "serve"), UpOptions{ForceRecreate: true}))
-	if now := u.look().running("a").currentContainers(); now[0].ID == old {
+	if now := u.look().running("a").CurrentContainers(); now[0].ID == old {
 		t.Error("the first container is still the current one")
 	}
 }

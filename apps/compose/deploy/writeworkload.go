@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
 )
@@ -47,13 +48,13 @@ func (u *upgrade) withoutOrders(ctx context.Context, c *change, failure error) e
 	switch {
 	case !apierrors.IsForbidden(failure):
 		return failure
-	case c.running.kind == kindJob:
+	case c.running.Kind == kindJob:
 		if err := u.discard(ctx, []*workload{c.running}); err != nil {
 			return err
 		}
 		c.action = create
 		return u.write(ctx, c)
-	case c.running.stopped && c.action == update: // that write has started it
+	case c.running.Stopped && c.action == update: // that write has started it
 		return u.release(ctx, c.running, u.services, nil)
 	}
 	return failure
@@ -80,12 +81,12 @@ func (u *upgrade) beforeReplacing(ctx context.Context, c *change) error {
 
 // rescale gives a Deployment that is left as it is its planned number of replicas.
 func (u *upgrade) rescale(ctx context.Context, c *change) error {
-	if c.running.kind != kindDeployment || c.running.Replicas == c.planned.Replicas {
+	if c.running.Kind != kindDeployment || c.running.Replicas == c.planned.Replicas {
 		return nil
 	}
-	described := c.running.description
+	described := c.running.Description
 	described.Replicas = c.planned.Replicas
-	annotations := map[string]any{servicesAnnotation: jsonOf(described)}
+	annotations := map[string]any{container.DescriptionAnnotation: jsonOf(described)}
 	for _, name := range []string{replica.FirstAnnotation, compose.SeveralAnnotation} {
 		if annotations[name] = nil; metav1.HasAnnotation(c.planned.ObjectMeta, name) {
 			annotations[name] = c.planned.Annotations[name]
@@ -95,7 +96,7 @@ func (u *upgrade) rescale(ctx context.Context, c *change) error {
 		annotations[replica.ClaimsAnnotation] = claims
 	}
 	patch := map[string]any{"metadata": map[string]any{"annotations": annotations}}
-	if !c.running.stopped {
+	if !c.running.Stopped {
 		patch["spec"] = map[string]any{"replicas": described.Replicas}
 	}
 	return u.patch(ctx, c.key(), patch)
@@ -103,11 +104,11 @@ func (u *upgrade) rescale(ctx context.Context, c *change) error {
 
 // scaledTo returns a copy of the workload without the pods that go when it has as many replicas as another.
 func (w workload) scaledTo(planned *workload) *workload {
-	if w.kind == kindDeployment {
-		all := replica.Of(w.current)
-		w.Replicas, w.current = planned.Replicas, nil
+	if w.Kind == kindDeployment {
+		all := replica.Of(w.Current)
+		w.Replicas, w.Current = planned.Replicas, nil
 		for _, r := range all[:min(len(all), int(planned.Replicas))] {
-			w.current = append(w.current, r.Pod)
+			w.Current = append(w.Current, r.Pod)
 		}
 	}
 	return &w

@@ -20,7 +20,7 @@ import (
 
 const (
 	// socketName is that of the sidecar which serves Docker's API, and of the volume with its socket.
-	socketName = "rookery-docker-socket"
+	socketName = compose.SocketVolume
 	socketFile = "docker.sock"
 	// tokenVolume has the sidecar's credentials. No other container mounts it.
 	tokenVolume = socketName + "-token"

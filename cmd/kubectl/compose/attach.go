@@ -39,7 +39,7 @@ func attachCommand(s *session) *cobra.Command {
 		if err != nil || s.dryRun {
 			return err
 		}
-		stdin, tty := container.Terminal()
+		stdin, tty := container.Spec.Stdin, container.Spec.TTY
 		streams, inTerminal := terminalFlags{interactive: stdin && !noStdin, tty: tty}.streams(s)
 		ctx, detach := context.WithCancel(c.Context())
 		defer detach()

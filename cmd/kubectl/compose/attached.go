@@ -12,6 +12,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 )
 
@@ -103,16 +104,16 @@ func isClosed(c chan struct{}) bool {
 // listen prints the lines of the followed services, and hears of the ends of the awaited ones.
 func (u *upFlags) listen(followed []string) *attachment {
 	a := &attachment{begun: make(chan struct{}), aborted: make(chan struct{})}
-	unheard := func(c deploy.Container) bool { return !slices.Contains(followed, c.Service) }
+	unheard := func(c container.Container) bool { return !slices.Contains(followed, c.Service) }
 	begin := u.Attach.Begin
-	u.Attach.Begin = func(all []deploy.Container) {
+	u.Attach.Begin = func(all []container.Container) {
 		close(a.begun)
 		all = slices.DeleteFunc(slices.Clone(all), unheard)
 		begin(all)
 		u.logs.attaching(all)
 	}
-	heard := func(print func(deploy.Container, time.Time, string)) func(deploy.Container, time.Time, string) {
-		return func(c deploy.Container, at time.Time, text string) {
+	heard := func(print func(container.Container, time.Time, string)) func(container.Container, time.Time, string) {
+		return func(c container.Container, at time.Time, text string) {
 			if !unheard(c) {
 				print(c, at, text)
 			}
@@ -120,7 +121,7 @@ func (u *upFlags) listen(followed []string) *attachment {
 	}
 	u.Attach.Line, u.Attach.ErrLine = heard(u.logs.line), heard(u.logs.errLine)
 	var coded bool // by --exit-code-from
-	u.Attach.Exit = func(c deploy.Container) {
+	u.Attach.Exit = func(c container.Container) {
 		if awaited := u.Attach.Awaited; len(awaited) > 0 && !slices.Contains(awaited, c.Service) && c.Service != u.exitCodeFrom {
 			return
 		}
@@ -136,7 +137,7 @@ func (u *upFlags) listen(followed []string) *attachment {
 }
 
 // aborts tells whether a container's end stops the others.
-func (u *upFlags) aborts(c deploy.Container) bool {
+func (u *upFlags) aborts(c container.Container) bool {
 	return u.abortOnExit || u.exitCodeFrom != "" && !u.abortOnFailure || u.abortOnFailure && c.ExitCode != 0
 }
 

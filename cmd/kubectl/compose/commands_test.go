@@ -13,9 +13,11 @@ import (
 
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/outdated"
 	"github.com/rundigitalplatform/rookery/api/published"
-	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 	"github.com/rundigitalplatform/rookery/apps/compose/load"
 	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
 )
@@ -162,12 +164,12 @@ func TestRows(t *testing.T) {
 	ports := published.One("UDP", 5000)
 	ports.Last = 5001
 	rows := []row{
-		newRow("p", deploy.Container{Name: "p-a-1", Pod: "a", State: deploy.Running, Health: "starting",
+		newRow("p", container.Container{Name: "p-a-1", Pod: &v1.Pod{}, State: container.Running, Health: "starting",
 			Since: now.Add(-time.Hour),
-			Ports: []deploy.Port{{Port: published.One("TCP", 8080), Target: 80}, {Port: ports, Target: 5000}}}, now, false),
-		newRow("p", deploy.Container{Name: "p-b-1", Pod: "b", State: deploy.Exited, ExitCode: 3,
+			Ports: []container.Port{{Port: published.One("TCP", 8080), Target: 80}, {Port: ports, Target: 5000}}}, now, false),
+		newRow("p", container.Container{Name: "p-b-1", Pod: &v1.Pod{}, State: container.Exited, ExitCode: 3,
 			Since: now.Add(-5 * time.Second)}, now, false),
-		newRow("p", deploy.Container{Name: "p-c-1", State: deploy.Created, Reason: "no\n\x1b[2Jimage"}, now, false),
+		newRow("p", container.Container{Name: "p-c-1", State: container.Created, Reason: "no\n\x1b[2Jimage"}, now, false),
 	}
 	for format, want := range map[string]string{
 		"table": "NAME      STATUS\np-a-1     Up About an hour (health: starting)\np-b-1     Exited (3) 5 seconds ago\n" +

@@ -159,11 +159,11 @@ func imagesCommand(s *session) *cobra.Command {
 		}
 		var rows []imageRow
 		for _, container := range containers {
-			r := imageRow{ContainerName: container.Name, Repository: container.Image, Tag: "latest", Peer: container.Peer}
+			r := imageRow{ContainerName: container.Name, Repository: container.Image(), Tag: "latest", Peer: container.Peer}
 			if i := strings.LastIndexAny(r.Repository, ":/"); i >= 0 && r.Repository[i] == ':' {
 				r.Repository, r.Tag = r.Repository[:i], r.Repository[i+1:]
 			}
-			if r.ID = container.ImageID[strings.LastIndex(container.ImageID, ":")+1:]; !quiet && format != "json" {
+			if r.ID = container.Status.ImageID[strings.LastIndex(container.Status.ImageID, ":")+1:]; !quiet && format != "json" {
 				r.ID = fmt.Sprintf("%.12s", r.ID)
 			}
 			rows = append(rows, r)

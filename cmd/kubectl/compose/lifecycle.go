@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 )
 
@@ -45,9 +46,9 @@ func waitCommand(s *session) *cobra.Command {
 				return err
 			}
 			code := 0
-			err = project.Await(c.Context(), enabled(model, args), func(container deploy.Container) {
-				code = container.ExitCode
-				fmt.Fprintf(s.Out, "container %q exited with status code %d\n", container.ID, code)
+			err = project.Await(c.Context(), enabled(model, args), func(one container.Container) {
+				code = one.ExitCode
+				fmt.Fprintf(s.Out, "container %q exited with status code %d\n", one.ID, code)
 			})
 			if err == nil && down {
 				err = project.Down(c.Context(), deploy.DownOptions{})

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/cmd/internal/cli"
 	"github.com/rundigitalplatform/rookery/cmd/internal/handover"
 )
@@ -54,7 +54,7 @@ func lsCommand(s *session) *cobra.Command {
 			for _, state := range slices.Sorted(maps.Keys(p.States)) {
 				states = append(states, fmt.Sprintf("%s(%d)", state, p.States[state]))
 			}
-			if pattern.MatchString(p.Name) && (all || p.States[deploy.Running]+p.States[deploy.Restarting] > 0) {
+			if pattern.MatchString(p.Name) && (all || p.States[container.Running]+p.States[container.Restarting] > 0) {
 				rows = append(rows, projectRow{p.Name, strings.Join(states, ", "), strings.Join(p.Files, ",")})
 			}
 		}

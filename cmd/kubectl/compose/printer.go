@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 	"github.com/rundigitalplatform/rookery/internal/printable"
 )
@@ -100,7 +101,7 @@ func (l *logPrinter) connect(s *session, project string, o *deploy.LogOptions) {
 	l.project, l.out, l.errOut, l.colors = project, s.Out, s.ErrOut, map[string]int{}
 	l.noColor = l.noColor || s.ansi == "never" || s.ansi == "auto" && (!isTerminal(s.Out) || os.Getenv("NO_COLOR") != "")
 	o.Line = l.line
-	o.Begin = func(all []deploy.Container) {
+	o.Begin = func(all []container.Container) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, c := range all {
@@ -109,15 +110,15 @@ func (l *logPrinter) connect(s *session, project string, o *deploy.LogOptions) {
 	}
 }
 
-func (l *logPrinter) name(c deploy.Container) string {
-	if c.Name == fmt.Sprintf("%s-%s-%d", l.project, c.Service, c.Index) {
+func (l *logPrinter) name(c container.Container) string {
+	if c.Name == fmt.Sprintf("%s-%s-%d", l.project, c.Service, c.Number) {
 		return strings.TrimPrefix(c.Name, l.project+"-")
 	}
 	return c.Name
 }
 
 // prefix also makes room and chooses a colour for a name that is new.
-func (l *logPrinter) prefix(c deploy.Container) string {
+func (l *logPrinter) prefix(c container.Container) string {
 	name := l.name(c)
 	if l.colors[name] == 0 {
 		palette := []int{36, 33, 32, 35, 34, 96, 93, 92, 95, 94}
@@ -133,13 +134,15 @@ func (l *logPrinter) prefix(c deploy.Container) string {
 	return fmt.Sprintf("\x1b[%dm%s\x1b[0m", l.colors[name], prefix)
 }
 
-func (l *logPrinter) line(c deploy.Container, at time.Time, text string) { l.print(l.out, c, at, text) }
+func (l *logPrinter) line(c container.Container, at time.Time, text string) {
+	l.print(l.out, c, at, text)
+}
 
-func (l *logPrinter) errLine(c deploy.Container, at time.Time, text string) {
+func (l *logPrinter) errLine(c container.Container, at time.Time, text string) {
 	l.print(l.errOut, c, at, text)
 }
 
-func (l *logPrinter) print(out io.Writer, c deploy.Container, at time.Time, text string) {
+func (l *logPrinter) print(out io.Writer, c container.Container, at time.Time, text string) {
 	if l.timestamps && !at.IsZero() {
 		text = at.UTC().Format("2006-01-02T15:04:05.000000000Z") + " " + text
 	}
@@ -148,17 +151,17 @@ func (l *logPrinter) print(out io.Writer, c deploy.Container, at time.Time, text
 	fmt.Fprintln(out, l.prefix(c)+text)
 }
 
-func (l *logPrinter) exited(c deploy.Container) {
+func (l *logPrinter) exited(c container.Container) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	again := ""
-	if c.State == deploy.Restarting {
+	if c.State == container.Restarting {
 		again = " (restarting)"
 	}
 	fmt.Fprintf(l.out, "%s exited with code %d%s\n", l.name(c), c.ExitCode, again)
 }
 
-func (l *logPrinter) attaching(all []deploy.Container) {
+func (l *logPrinter) attaching(all []container.Container) {
 	var names []string
 	for _, c := range all {
 		names = append(names, l.name(c))

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
-	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
+	"github.com/rundigitalplatform/rookery/api/container"
 )
 
 // row is a container with the fields that `docker compose ps --format json` has, and where it runs.
@@ -65,15 +65,14 @@ func psCommand(s *session) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		containers = slices.DeleteFunc(containers, func(container deploy.Container) bool {
-			started := container.State != deploy.Created || container.Unreachable
-			runs := started && container.State != deploy.Exited && !container.OneOff
-			return !slices.Contains(states, container.State) && (len(states) > 0 || !all && !runs)
+		containers = slices.DeleteFunc(containers, func(one container.Container) bool {
+			runs := (one.Active() || one.State == container.Removing) && !one.OneOff
+			return !slices.Contains(states, one.State) && (len(states) > 0 || !all && !runs)
 		})
 		project.ReadExits(c.Context(), containers)
 		var rows []row
-		for _, container := range containers {
-			rows = append(rows, newRow(project.Name, container, time.Now(), noTrunc || quiet))
+		for _, one := range containers {
+			rows = append(rows, newRow(project.Name, one, time.Now(), noTrunc || quiet))
 		}
 		switch {
 		case quiet:
@@ -87,15 +86,15 @@ func psCommand(s *session) *cobra.Command {
 	return c
 }
 
-func newRow(project string, c deploy.Container, now time.Time, whole bool) row {
+func newRow(project string, c container.Container, now time.Time, whole bool) row {
 	r := row{
-		ID: c.ID, Name: c.Name, Names: c.Name, Image: c.Image, Project: project, Service: c.Service,
+		ID: c.ID, Name: c.Name, Names: c.Name, Image: c.Image(), Project: project, Service: c.Service,
 		CreatedAt:  c.Created.Local().Format("2006-01-02 15:04:05 -0700 MST"),
 		RunningFor: units.HumanDuration(now.Sub(c.Created)) + " ago",
-		State:      c.State, Status: status(c, now), Health: c.Health, ExitCode: c.ExitCode, Peer: c.Peer, Pod: c.Pod,
+		State:      c.State, Status: c.StatusText(now), Health: c.Health, ExitCode: c.ExitCode, Peer: c.Peer, Pod: c.PodName(),
 		Publishers: []publisher{},
 	}
-	command := []rune(strings.Join(c.Command, " "))
+	command := []rune(strings.Join(c.Command(), " "))
 	if !whole {
 		if r.ID = fmt.Sprintf("%.12s", r.ID); len(command) > 20 {
 			command = append(command[:19], '…')
@@ -109,50 +108,13 @@ func newRow(project string, c deploy.Container, now time.Time, whole bool) row {
 	for _, p := range c.Ports {
 		protocol, target := strings.ToLower(string(p.Protocol)), p.Port
 		target.First, target.Last = uint16(p.Target), uint16(p.Target)+p.Last-p.First
-		ports = append(ports, fmt.Sprintf("%s->%s/%s", net.JoinHostPort(addressOf(p), p.Numbers()), target.Numbers(), protocol))
-		for i := range int(p.Last-p.First) + 1 {
-			r.Publishers = append(r.Publishers, publisher{addressOf(p), p.Target + i, int(p.First) + i, protocol})
+		ports = append(ports, fmt.Sprintf("%s->%s/%s", net.JoinHostPort(p.Address().String(), p.Numbers()), target.Numbers(), protocol))
+		for public, private := range p.Pairs() {
+			r.Publishers = append(r.Publishers, publisher{p.Address().String(), private, public, protocol})
 		}
 	}
 	r.Ports = strings.Join(ports, ", ")
 	return r
-}
-
-func addressOf(p deploy.Port) string {
-	if !p.Addr.IsValid() {
-		return "0.0.0.0"
-	}
-	return p.Addr.String()
-}
-
-// status is the column of `docker ps`.
-func status(c deploy.Container, now time.Time) string {
-	since := units.HumanDuration(now.Sub(c.Since))
-	switch {
-	case c.State == deploy.Paused && c.Since.IsZero():
-		return "Up (Paused)"
-	case c.State == deploy.Running && c.Fenced, c.State == deploy.Paused:
-		return fmt.Sprintf("Up %s (Paused)", since)
-	case c.State == deploy.Running && c.Health == "starting":
-		return fmt.Sprintf("Up %s (health: starting)", since)
-	case c.State == deploy.Running && c.Health != "":
-		return fmt.Sprintf("Up %s (%s)", since, c.Health)
-	case c.State == deploy.Running:
-		return "Up " + since
-	case c.State == deploy.Restarting:
-		return fmt.Sprintf("Restarting (%d) %s ago", c.ExitCode, since)
-	case c.State == deploy.Exited && c.Pod == "" && c.Since.IsZero():
-		return "Exited (stopped)"
-	case c.State == deploy.Exited:
-		return fmt.Sprintf("Exited (%d) %s ago", c.ExitCode, since)
-	case c.State == deploy.Removing:
-		return "Removal In Progress"
-	case c.Unreachable:
-		return fmt.Sprintf("Unknown (%s)", c.Reason)
-	case c.Reason != "":
-		return fmt.Sprintf("Created (%s)", strings.Join(strings.Fields(c.Reason), " "))
-	}
-	return "Created"
 }
 
 func portCommand(s *session) *cobra.Command {
@@ -173,11 +135,11 @@ func portCommand(s *session) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		container, err := project.Container(c.Context(), args[0], index)
+		one, err := project.Container(c.Context(), args[0], index)
 		if err != nil {
 			return err
 		}
-		r := newRow(project.Name, container, time.Now(), true)
+		r := newRow(project.Name, one, time.Now(), true)
 		for _, p := range r.Publishers {
 			if p.PublishedPort != 0 && p.TargetPort == int(private) && p.Protocol == protocol {
 				_, err := fmt.Fprintln(s.Out, net.JoinHostPort(p.URL, strconv.Itoa(p.PublishedPort)))

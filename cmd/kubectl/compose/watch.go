@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 	"github.com/rundigitalplatform/rookery/apps/compose/develop"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
@@ -155,7 +156,7 @@ func (u *upFlags) followRevived(ctx context.Context, s *session, model *types.Pr
 	}
 	var last atomic.Int64 // the time of the latest line, in Unix nanoseconds
 	last.Store(time.Now().UnixNano())
-	o := deploy.LogOptions{Services: followed, Follow: true, Line: func(c deploy.Container, at time.Time, text string) {
+	o := deploy.LogOptions{Services: followed, Follow: true, Line: func(c container.Container, at time.Time, text string) {
 		last.Store(max(last.Load(), at.UnixNano()))
 		u.logs.line(c, at, text)
 	}}

@@ -13,10 +13,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
-	"github.com/rundigitalplatform/rookery/api/replica/containernames"
 )
 
 // workloadOrder is a start or a restart of containers that need new pods for it.
@@ -62,7 +62,8 @@ func (s Server) scaleUp(ctx context.Context, o workloadOrder) (none dockerwire.O
 	if err != nil {
 		return none, err
 	}
-	replicas := containernames.Replicas(d)
+	described, _ := container.DescriptionOf(d) // without a description it has no replicas to start
+	replicas := described.Replicas
 	stopped := ptr.Deref(d.Spec.Replicas, 1) == 0 && replicas > 0
 	if err := o.check(d, &d.Spec.Template); err != nil || !stopped || o.dryRun {
 		return answer(stopped), err
