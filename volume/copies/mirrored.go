@@ -93,20 +93,20 @@ func headsOf(v *lifecycle.View) journal.Heads {
 	return heads
 }
 
-// describe sets [lifecycle.Local.Changes] of the volumes that this peer is to go on with, and of kept data.
+// describe sets [lifecycle.Local.Changes] of the volumes that this peer is to go on with, and of kept data. A directory
+// that cannot be read may have changes: the replay then fails, and says so.
 func (m *mirrored) describe(v *lifecycle.View) {
 	heads := sync.OnceValue(func() journal.Heads { return headsOf(v) })
 	has := func(name string) bool { return !m.store.Unused() && m.store.Has(heads(), name) }
 	for name, l := range v.Local {
 		if l.Kept != nil && !l.Writable {
-			l.Changes = has(name)
+			l.Changes = !l.About.Local && !m.dirs.read(m.store, name) || has(name)
 			v.Local[name] = l
 		}
 	}
 	for i := range v.Records {
 		r := &v.Records[i]
 		if l, exists := v.Local[r.Name]; exists && r.Primary() == v.Self && !l.Writable {
-			// A directory that cannot be read may have some: the replay says so.
 			l.Changes = r.Synchronous != "" && !m.dirs.read(m.store, r.Name) || has(r.Name)
 			v.Local[r.Name] = l
 		}

@@ -164,6 +164,8 @@ type Data struct {
 	Files bool   `json:"files,omitempty"`
 	Bytes int64  `json:"bytes,omitempty"` // that it takes; 0: that is not known
 	Pool  string `json:"pool,omitempty"`  // that has it; "": the default one
+	// Changes reports that a journal has writes that follow the head.
+	Changes bool `json:"changes,omitempty"`
 }
 
 // full is the room below which a store is, in bytes.
@@ -186,7 +188,7 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 				l.Kept = new(*l.Kept)
 				l.Kept.Age += v.Now - since
 			}
-			inv.Data[name] = Data{Entry: l.Entry, Files: l.Files, Pool: l.Pool}
+			inv.Data[name] = Data{Entry: l.Entry, Files: l.Files, Pool: l.Pool, Changes: l.Changes}
 		}
 		for _, r := range v.Records {
 			if r.Primary() == v.Self && !r.Local {

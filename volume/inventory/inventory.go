@@ -125,6 +125,7 @@ type Kept struct {
 	Size     int64  `json:"size"`               // of its volume
 	Manifest string `json:"manifest,omitempty"` // of its claim, as JSON
 	Pool     string `json:"pool,omitempty"`     // in which the first peer has it; "": the default one
+	Journal  bool   `json:"journal,omitempty"`  // the first peer has later writes than the snapshot, which the others may lack
 }
 
 // AsOf is the time of the data, by the clock of the peer that had it, in this machine's time zone.

@@ -40,6 +40,8 @@ type Kept struct {
 	// History has the epochs of a deleted volume, up to that of this data. A restore continues it, so that other peers
 	// recognize their older replicas as ancestors.
 	History []Epoch `json:"history,omitempty"`
+	// InSync reports that the data is a replica that was in sync when its volume was deleted, so that its journal is whole.
+	InSync bool `json:"inSync,omitempty"`
 }
 
 // about is what is to be noted of a volume. What its claim said holds after the claim is gone.
@@ -82,7 +84,7 @@ func (p *planner) end(r *Record) {
 		} else if r.Local && l.Pool != "" && r.Primary() != p.Self { // its disk was moved here, and the claim seemed lost
 			kept = &Kept{Reason: Orphaned, Life: -1}
 		}
-		if r.Descends(l.Head) {
+		if kept.InSync = slices.Contains(r.InSync, p.Self); r.Descends(l.Head) {
 			kept.History = slices.DeleteFunc(slices.Clone(r.History), func(e Epoch) bool { return e.Number > l.Head.Epoch })
 		}
 		p.do(Action{Kind: Note, Volumes: []string{r.Name}, About: about, Kept: kept})
@@ -149,7 +151,8 @@ func (p *planner) needed(name string) bool {
 	}
 	for i := range p.records {
 		r := &p.records[i]
-		restoring := r.epochSource() == name && r.Primary() == p.Self && !p.role(r).whole()
+		mine := r.Primary() == p.Self
+		restoring := mine && (r.Epoch().Source == name && !p.role(r).whole() || r.epochSource() == name && p.role(r) == replaying)
 		if !r.Ending && (!r.Made && r.Source.Name == name || r.Restore.Name == name || restoring) {
 			return true
 		}

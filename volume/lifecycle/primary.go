@@ -62,7 +62,7 @@ func (p *planner) unreplayed(r *Record) string {
 	switch {
 	case l.Head.Epoch >= e.Number || !e.begins(l.Head):
 		return ""
-	case source.Kept != nil && source.Changes && source.Head.Snapshot == l.Head.Snapshot:
+	case source.Kept != nil && source.Changes && source.Head.Snapshot == l.Head.Snapshot && !(l.Writable && l.Files):
 		return r.epochSource()
 	case l.Changes && !r.RestoredSince(l.Head.Epoch):
 		return r.Name

@@ -84,7 +84,7 @@ func (t *site) kept() []inventory.Kept {
 		best := holders[0]
 		k := inventory.Kept{
 			ID: best.Kept.ID, Reason: best.Kept.Reason, Since: best.Kept.Since, Left: best.Kept.Life - best.Kept.Age, Bytes: best.Bytes,
-			Name: name, Snapshot: best.Head.Snapshot, Kind: volume.KindReplicated, Pool: best.Pool,
+			Name: name, Snapshot: best.Head.Snapshot, Kind: volume.KindReplicated, Pool: best.Pool, Journal: best.Changes,
 		}
 		if best.Files && best.Writable {
 			k.Snapshot = "" // the files may have more
@@ -134,7 +134,18 @@ func newestFirst(a, b holding) int {
 		}
 		return 1
 	}
-	return b.Head.Compare(a.Head)
+	return cmp.Or(b.Head.Compare(a.Head), b.journalRank()-a.journalRank())
+}
+
+// journalRank orders replicas of one snapshot by the writes that their journals add to it.
+func (h holding) journalRank() int {
+	switch {
+	case !h.Changes:
+		return 0
+	case h.Kept == nil || !h.Kept.InSync:
+		return 1
+	}
+	return 2
 }
 
 // Discard deletes the kept data with an ID on all peers that live.

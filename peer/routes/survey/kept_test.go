@@ -137,3 +137,16 @@ func TestWhichPeersLackASnapshot(t *testing.T) {
 		t.Errorf("%v lack it", got)
 	}
 }
+
+// Replicas of one snapshot differ by their journals, and only that of a replica in sync is whole.
+func TestTheReplicaWithTheWholeJournalComesFirst(t *testing.T) {
+	replica := func(peer string, changes, inSync bool) holding {
+		entry := lifecycle.Entry{Head: lifecycle.Position{Epoch: 1, Snapshot: "s"}, Kept: &lifecycle.Kept{InSync: inSync}}
+		return holding{peer, copies.Data{Entry: entry, Changes: changes}}
+	}
+	all := []holding{replica("none", false, false), replica("part", true, false), replica("whole", true, true)}
+	slices.SortStableFunc(all, newestFirst)
+	if got := all[0].peer + " " + all[1].peer + " " + all[2].peer; got != "whole part none" {
+		t.Errorf("the order is %s", got)
+	}
+}

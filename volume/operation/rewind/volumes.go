@@ -145,7 +145,8 @@ func (v Volumes) findHolders(ctx context.Context, all []*State) (silent string) 
 					reports[peer], silent = lifecycle.Report{}, fmt.Sprintf("%s (%s: %v)", silent, peer, err)
 				}
 			}
-			if reports[peer].Heads[s.From.Name].Snapshot == s.From.Snapshot && !slices.Contains(s.holders, peer) {
+			whole := reports[peer].Heads[s.From.Name].Snapshot == s.From.Snapshot && (!s.From.Journal || peer == s.From.Peers[0])
+			if whole && !slices.Contains(s.holders, peer) {
 				s.holders = append(s.holders, peer)
 			}
 		}

@@ -102,7 +102,8 @@ func movesHeads(a lifecycle.Action) bool {
 func (l *Ledger) Note(name string, about lifecycle.About, kept *lifecycle.Kept, now time.Time) error {
 	if kept != nil {
 		kept = &lifecycle.Kept{
-			Reason: kept.Reason, Life: kept.Life, History: kept.History, ID: id(cmp.Or(about.Together, name)), Of: name, Since: now,
+			Reason: kept.Reason, Life: kept.Life, History: kept.History, InSync: kept.InSync,
+			ID: id(cmp.Or(about.Together, name)), Of: name, Since: now,
 		}
 	}
 	return l.each([]string{name}, func(_ int, e *lifecycle.Entry) { e.About, e.Kept = about, kept })
