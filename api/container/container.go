@@ -65,7 +65,7 @@ type Container struct {
 	ExitCode int
 	// Since is when it started if it runs, and else when it ended; zero: it did neither.
 	Since time.Time
-	// Reason says why it is [Created], if that is known.
+	// Reason says why it is [Created] or unreachable, if that is known.
 	Reason string
 	// Final reports that it does not run until a user starts it.
 	Final bool
@@ -76,7 +76,8 @@ type Container struct {
 	Run string
 	// Fenced reports that its peer has no lease, and has paused it.
 	Fenced bool
-	// Unreachable reports that it ran when its peer last reported. Docker has no state for that, so it is [Created].
+	// Unreachable reports that it was up when its peer last reported, and that State is from then. It may still serve, as
+	// while the peer's daemon restarts.
 	Unreachable bool
 
 	// Ports and Exposed, the TCP ports that are not published, are set by [Container.Publish].
@@ -96,9 +97,9 @@ func Of(pod *v1.Pod, name string) Container {
 	c.Final, c.Order, c.Pending = state.Final, podoptions.OrderOf(pod, name).Verb, state.Pending != ""
 	c.Run, c.Fenced = lastRun(c.Status), health.Reason(pod.Status.Reason) == health.Fenced
 	if c.Up() && health.Silenced(pod) {
-		c.State, c.Health, c.Unreachable = Created, "", true
+		c.Health, c.Unreachable = "", true
 	}
-	if c.State == Created && !state.Stopped {
+	if c.Unreachable || c.State == Created && !state.Stopped {
 		c.Reason = c.Start().Why
 	}
 	if pod.DeletionTimestamp != nil && c.State != Exited {
@@ -138,8 +139,11 @@ func lastRun(status v1.ContainerStatus) string {
 	return id
 }
 
-// Up reports whether the container is known to have processes.
+// Up reports whether the container had processes when its peer last reported.
 func (c Container) Up() bool { return c.State == Running || c.State == Paused }
+
+// Runs reports whether the container runs on a peer that answers.
+func (c Container) Runs() bool { return c.State == Running && !c.Unreachable }
 
 // Active reports whether the container has processes, may have some, or is about to have them again.
 func (c Container) Active() bool { return c.Up() || c.State == Restarting || c.Unreachable }

@@ -53,7 +53,7 @@ func TestStateAndDependencies(t *testing.T) {
 		"running":         {"", runs, "", Running, Met, NotYet, NotYet},
 		"ready":           {"", runs + ", ready: true", "", Running, Met, Met, NotYet},
 		"unhealthy":       {"", runs, unhealthy, Running, Met, IsUnhealthy, NotYet},
-		"unreachable":     {"", runs + ", ready: true", silenced, Created, Met, NotYet, NotYet},
+		"unreachable":     {"", runs + ", ready: true", silenced, Running, Met, NotYet, NotYet},
 		"about to start":  {ordered("restart"), runs + ", ready: true", "", Running, NotYet, NotYet, NotYet},
 		"crashed once":    {"", crashed + ", restartCount: 1", "", Restarting, Met, NotYet, NotYet},
 		"crashing":        {"", crashed + ", restartCount: 3", "", Restarting, Met, KeepsCrashing, KeepsCrashing},
@@ -102,10 +102,12 @@ func TestReplicasWithoutPods(t *testing.T) {
 }
 
 func TestAWorkloadFromAnyUserIsBounded(t *testing.T) {
-	w, err := WorkloadOf("shop", parse[appsv1.Deployment](t, `{metadata: {name: a, annotations: {compose.rookery.io/services: "["}},
-		spec: {replicas: 2000000000, template: {spec: {containers: [{name: app}]}}}}`))
-	if n := len(w.Containers()); n != maxReplicas || err == nil || !strings.Contains(err.Error(), "deployment/a is damaged") {
-		t.Errorf("it has %d containers: %v", n, err)
+	for _, description := range []string{"[", `{"services": [{}, {}, {}]}`} {
+		w, err := WorkloadOf("shop", parse[appsv1.Deployment](t, `{metadata: {name: a, annotations: {compose.rookery.io/services: '`+description+`'}},
+			spec: {replicas: 2000000000, template: {spec: {containers: [{name: app}, {name: db}]}}}}`))
+		if n := len(w.Containers()); n != maxContainers || err == nil || !strings.Contains(err.Error(), "deployment/a is damaged") {
+			t.Errorf("with %s it has %d containers: %v", description, n, err)
+		}
 	}
 }
 

@@ -14,8 +14,8 @@ const (
 	// OneOffLabel marks the pod of a `compose run`.
 	OneOffLabel = "compose.rookery.io/one-off"
 
-	// maxReplicas bounds the work that one workload can cause, since any user of its namespace can write it.
-	maxReplicas = 1000
+	// maxContainers bounds those without a pod that a workload has, since any user of its namespace can write any number.
+	maxContainers = 1000
 )
 
 // Description is what commands need to know of a workload without its Compose file.
@@ -91,7 +91,7 @@ func NamesOf(project, kind string, workload metav1.Object) (all []Named) {
 		d.Replicas = max(d.Replicas, 1)
 	}
 	for _, s := range d.Services {
-		for i := range min(int(d.Replicas), maxReplicas-len(all)) {
+		for i := range min(int(d.Replicas), maxContainers-len(all)) {
 			all = append(all, Named{
 				Name: s.Name(project, i+1), Namespace: workload.GetNamespace(), Project: project,
 				Service: s.Service, Kind: kind, Workload: workload.GetName(),

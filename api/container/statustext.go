@@ -16,6 +16,8 @@ import (
 func (c Container) StatusText(now time.Time) string {
 	since := units.HumanDuration(now.Sub(c.Since))
 	switch {
+	case c.Unreachable && c.Up():
+		return fmt.Sprintf("Unknown (%s)", c.Reason)
 	case c.State == Paused && c.Since.IsZero():
 		return "Up (Paused)"
 	case c.State == Running && c.Fenced, c.State == Paused:
@@ -34,8 +36,6 @@ func (c Container) StatusText(now time.Time) string {
 		return fmt.Sprintf("Exited (%d) %s ago", c.ExitCode, since)
 	case c.State == Removing:
 		return "Removal In Progress"
-	case c.Unreachable:
-		return fmt.Sprintf("Unknown (%s)", c.Reason)
 	case c.Reason != "":
 		return fmt.Sprintf("Created (%s)", strings.Join(strings.Fields(c.Reason), " "))
 	}

@@ -91,10 +91,10 @@ func (w *Workload) readJob(j *batchv1.Job) {
 }
 
 func (w *Workload) describe() (err error) {
-	if w.Description, err = DescriptionOf(w); err == nil {
+	if w.Description, err = DescriptionOf(w); err == nil && len(w.Services) <= len(w.Template.Spec.Containers) {
 		return nil
 	}
-	w.Replicas = max(w.View.Wanted, 1)
+	w.Description = Description{Replicas: max(w.View.Wanted, 1)}
 	for _, c := range w.Template.Spec.Containers {
 		w.Services = append(w.Services, Member{Service: c.Name, Container: c.Name})
 	}
@@ -181,7 +181,7 @@ func (w *Workload) replicas() []replica.Replica {
 	if w.Stopped {
 		wanted = max(int(w.Replicas), 1)
 	}
-	for number := 1; len(taken) < min(wanted, maxReplicas); number++ {
+	for number := 1; len(taken) < min(wanted, max(maxContainers/max(len(w.Services), 1), 1)); number++ {
 		if !taken[number] {
 			taken[number], all = true, append(all, replica.Replica{Number: number})
 		}
@@ -198,7 +198,7 @@ func (w *Workload) container(s Member, r replica.Replica) Container {
 		c = w.withoutPod(s, r.Number)
 	}
 	c.Workload, c.Service, c.ConfigHash = w, s.Service, s.ConfigHash
-	c.Number, c.Outgoing, c.OneOff = r.Number, r.Outgoing, w.Kind == kindPod
+	c.Number, c.Outgoing, c.OneOff = r.Number, r.Outgoing, w.Labels[OneOffLabel] != ""
 	return c
 }
 

@@ -10,7 +10,8 @@ import (
 )
 
 // These are the documents of Docker's API, with only the fields that Rookery knows. Docker's own types would send a zero for
-// each other field, which a client takes for a fact. A field with omitzero is absent where its value is not known.
+// each other field, which a client takes for a fact. A field with omitzero is absent where its value is not known. Those that
+// clients index without a check are null instead.
 
 // summary is a container in a list.
 type summary struct {
@@ -26,7 +27,7 @@ type summary struct {
 	HostConfig      struct{ NetworkMode string }
 	Health          healthState
 	NetworkSettings docker.NetworkSettingsSummary
-	Mounts          []mountPoint `json:",omitzero"`
+	Mounts          []mountPoint
 }
 
 // inspection is the answer to `docker inspect`.
@@ -37,11 +38,11 @@ type inspection struct {
 	Path            string   `json:",omitzero"`
 	Args            []string `json:",omitzero"`
 	State           state
-	Image           string `json:",omitzero"`
+	Image           *string
 	RestartCount    int
 	Platform        string
 	HostConfig      hostConfig
-	Mounts          []mountPoint `json:",omitzero"`
+	Mounts          []mountPoint
 	Config          config
 	NetworkSettings struct {
 		Ports    network.PortMap
@@ -78,9 +79,9 @@ type config struct {
 	ExposedPorts network.PortSet
 	Tty          bool
 	OpenStdin    bool
-	Env          []string             `json:",omitzero"`
-	Cmd          []string             `json:",omitzero"`
-	Entrypoint   []string             `json:",omitzero"`
+	Env          []string
+	Cmd          []string
+	Entrypoint   []string
 	Healthcheck  *docker.HealthConfig `json:",omitzero"`
 	Image        string
 	WorkingDir   string `json:",omitzero"`
@@ -135,4 +136,5 @@ type volume struct {
 type image struct {
 	ID                    string `json:"Id"`
 	RepoTags, RepoDigests []string
+	Config                struct{} // clients index it without a check
 }

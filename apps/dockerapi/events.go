@@ -89,7 +89,7 @@ func (s *server) next(ctx context.Context, v *view) (*view, error) {
 func (c *instance) event(action events.Action, at time.Time, f filters) []event {
 	attributes := maps.Clone(c.labels)
 	attributes["name"], attributes["image"] = c.Name, c.Image()
-	// A container that is unreachable or being removed dies without an exit code, while its status still says that it runs.
+	// A container that is being removed dies without an exit code, while its status still says that it runs.
 	if end := c.lastEnd(); action == events.ActionDie && !end.FinishedAt.IsZero() && (c.Up() || c.Status.State.Running == nil) {
 		attributes["exitCode"] = strconv.Itoa(int(end.ExitCode))
 	}

@@ -28,8 +28,11 @@ func (s *server) inspectContainer(w http.ResponseWriter, r *http.Request, c *ins
 // inspect returns what every caller may see of the container.
 func (c *instance) inspect() inspection {
 	found := inspection{
-		ID: c.ID, Name: "/" + c.Name, Created: c.Created.UTC(), Image: c.imageID(), Platform: "linux",
+		ID: c.ID, Name: "/" + c.Name, Created: c.Created.UTC(), Platform: "linux",
 		State: c.state(), Mounts: c.mounts(), Config: c.config(),
+	}
+	if id := c.imageID(); id != "" {
+		found.Image = &id
 	}
 	if c.Pod != nil {
 		found.RestartCount = podoptions.Crashes(c.Pod, c.Status)

@@ -33,7 +33,7 @@ var shop = map[string]string{
 				"volumeMounts": [{"name": "a", "mountPath": "/data"}, {"name": "b", "mountPath": "/conf", "subPath": "db", "readOnly": true}]}]},
 		"status": {"containerStatuses": [{"name": "db", "state": {"running": {}}}]}},
 		{"metadata": {"name": "job", "namespace": "shop", "creationTimestamp": "2021-01-01T00:00:00Z"}, "spec": {"containers": [{"name": "c"}]},
-		"status": {"containerStatuses": [{"name": "c", "state": {"waiting": {}}, "lastState": {"terminated": {"exitCode": 3}}}]}}`,
+		"status": {"podIPs": [{"ip": "10.42.0.9"}], "containerStatuses": [{"name": "c", "state": {"waiting": {}}, "lastState": {"terminated": {"exitCode": 3}}}]}}`,
 }
 
 // fieldOf returns the JSON of a field such as State.Running, or "absent".
@@ -61,10 +61,11 @@ func TestAFieldIsTrueOrAbsent(t *testing.T) {
 		"HostConfig.Binds":        `["shop_data:/data:rw","/srv/conf/db:/conf:ro"]`,
 		"HostConfig.PortBindings": `{"5432/tcp":[{"HostIp":"0.0.0.0","HostPort":"15432"}]}`,
 		"Config.ExposedPorts":     `{"5432/tcp":{},"9187/tcp":{}}`,
-		"State.Pid":               "absent", "LogPath": "absent", "Image": "absent", "Config.Env": "absent", "State.Health": "absent",
+		"State.Pid":               "absent", "LogPath": "absent", "Image": "null", "Config.Env": "null", "State.Health": "absent",
 	}, {
 		"State.Running": "true", "State.Restarting": "true", "State.ExitCode": "3", "Mounts": "[]",
 		"HostConfig.Privileged": "false", "Config.User": "absent", "Config.WorkingDir": "absent",
+		"NetworkSettings.Networks.bridge.IPAddress": `""`,
 	}} {
 		for path, want := range fields {
 			if got := fieldOf(t, all[i].inspect(), path); got != want {
@@ -124,7 +125,7 @@ func TestMountsNeedTheRightToListClaims(t *testing.T) {
 	v.all[0].in.claimsRefused = v.claimsRefused
 	_, ofVolumes := listVolumes(v, withFilters("{}"))
 	_, ofFilter := new(server).listContainers(v, withFilters(`{"volume": ["/data"]}`))
-	if got := fieldOf(t, v.all[0].inspect(), "Mounts"); got != "absent" || codeOf(ofVolumes) != 403 || codeOf(ofFilter) != 403 {
+	if got := fieldOf(t, v.all[0].inspect(), "Mounts"); got != "null" || codeOf(ofVolumes) != 403 || codeOf(ofFilter) != 403 {
 		t.Errorf("the mounts are %s, the volumes give %v, and the filter %v", got, ofVolumes, ofFilter)
 	}
 }

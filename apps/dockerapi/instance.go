@@ -72,7 +72,7 @@ func endpointsOf(c container.Container) map[string]*network.EndpointSettings {
 	if len(all) == 0 {
 		all["bridge"] = &network.EndpointSettings{NetworkID: idOf("bridge")}
 	}
-	if c.Pod == nil {
+	if !c.Up() { // as in Docker, where a proxy skips a container without an address
 		return all
 	}
 	for name, e := range all {
@@ -95,7 +95,9 @@ func (c *instance) join(all []*instance) {
 	}
 	for _, owner := range all {
 		if owner.Pod != nil && podoptions.Joins(c.Pod, owner.Pod) && owner.isFirst() {
-			c.networkMode, c.endpoints = "container:"+owner.ID, owner.endpoints
+			if c.networkMode = "container:" + owner.ID; c.Up() {
+				c.endpoints = owner.endpoints
+			}
 		}
 	}
 }

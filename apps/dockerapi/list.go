@@ -33,7 +33,7 @@ func (s *server) listContainers(v *view, r *http.Request) (any, error) {
 	}
 	all, found := isSet(r, "all") || limit > 0 || len(f["status"]) > 0, []summary{}
 	for _, c := range slices.Backward(candidates) {
-		// A proxy sends requests to what this lists, so it leaves out containers that are unreachable or being removed.
+		// A proxy sends requests to what this lists, so it leaves out containers that are being removed.
 		runs := c.Up() || c.State == container.Restarting
 		if !all && !runs || limit > 0 && len(found) == limit || !c.passes(f) {
 			continue

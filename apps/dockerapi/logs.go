@@ -28,7 +28,7 @@ func (s *server) logs(w http.ResponseWriter, r *http.Request, c *instance) error
 		return err
 	}
 	query, err := logQuery(r, c, since)
-	if err != nil || c.Pod == nil || c.State == container.Created && !c.Unreachable {
+	if err != nil || c.Pod == nil || c.State == container.Created {
 		return err
 	}
 	ctx := r.Context()

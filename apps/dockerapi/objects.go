@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -91,8 +92,9 @@ func (o *objects) podsByWorkload() map[string][]*v1.Pod {
 	return all
 }
 
-// workloads returns the objects that have the containers of projects, among them the pods of `compose run`.
-func (o *objects) workloads() (all []metav1.Object) {
+// workloads returns the objects that have the containers of projects. A pod stands for the workload of a `compose run`, and
+// for one that was deleted before its pods.
+func (o *objects) workloads(pods map[string][]*v1.Pod) (all []metav1.Object) {
 	for i := range o.deployments.Items {
 		all = append(all, &o.deployments.Items[i])
 	}
@@ -102,10 +104,12 @@ func (o *objects) workloads() (all []metav1.Object) {
 	for i := range o.jobs.Items {
 		all = append(all, &o.jobs.Items[i])
 	}
-	for _, pod := range pointers.To(o.pods.Items) {
-		if pod.Labels[compose.ProjectLabel] != "" && pod.Labels[container.OneOffLabel] != "" && !podoptions.Lost(pod) {
-			all = append(all, pod)
-		}
+	unowned := maps.Clone(pods)
+	for _, w := range all {
+		delete(unowned, workloadOf(w))
+	}
+	for _, siblings := range unowned {
+		all = append(all, siblings[0])
 	}
 	return all
 }
@@ -151,7 +155,7 @@ func (o *objects) addTo(v *view, log *slog.Logger) {
 	for _, set := range pointers.To(o.sets.Items) {
 		sets[workloadOf(set)] = append(sets[workloadOf(set)], set)
 	}
-	for _, object := range o.workloads() {
+	for _, object := range o.workloads(pods) {
 		in := namespace(object.GetNamespace())
 		w, err := container.WorkloadOf(in.project(), object)
 		damaged(object, err)
@@ -168,6 +172,6 @@ func (o *objects) addTo(v *view, log *slog.Logger) {
 	}
 	v.claimsRefused = cmp.Or(v.claimsRefused, o.claimsRefused)
 	for _, claim := range pointers.To(o.claims.Items) {
-		v.claims = append(v.claims, claimIn{claim, namespace(claim.Namespace)})
+		damaged(claim, v.addVolume(claim, namespace(claim.Namespace).project()))
 	}
 }

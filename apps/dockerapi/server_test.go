@@ -41,9 +41,6 @@ const webPod = `{"items": [{
 "status": {"podIPs": [{"ip": "10.42.0.5"}],
   "containerStatuses": [{"name": "web", "imageID": "sha256:ab", "state": {"running": {"startedAt": "1970-01-01T00:00:05Z"}}}]}}]}`
 
-const webSet = `{"items": [{"metadata": {"name": "web", "namespace": "shop", "labels": {"compose.rookery.io/service": "web"}},
-"spec": {"template": {"spec": {"containers": [{"name": "web"}]}}}}]}`
-
 // fakeAPI serves [webPod]. It allows what a socket may without a grant, and these resources.
 type fakeAPI struct {
 	allowed  []string
@@ -74,7 +71,6 @@ func (a *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	fmt.Fprint(w, cmp.Or(map[string]string{
-		"/apis/apps/v1/namespaces/shop/daemonsets": webSet,
 		"pods": webPod, "pods/web-x/start": `{"unchanged": true}`, "pods/web-x/stop": `{"order": "replaced"}`,
 		"secrets/compose-labels": `{"data": {"k": "c2VjcmV0"}}`,
 		"secrets/env":            `{"data": {"B": "c2VjcmV0"}}`,
@@ -279,7 +275,7 @@ func viewOf(t *testing.T, items map[string]string) *view {
 func TestAGuestIsOnTheNetworksOfItsOwner(t *testing.T) {
 	all := viewOf(t, map[string]string{"pods": `
 		{"metadata": {"name": "app", "annotations": {"rookery.io/options": "{\"networkOf\": {\"is\": \"vpn\"}}"}},
-			"spec": {"containers": [{"name": "app"}]}},
+			"spec": {"containers": [{"name": "app"}]}, "status": {"containerStatuses": [{"name": "app", "state": {"running": {}}}]}},
 		{"metadata": {"name": "vpn", "labels": {"is": "vpn", "network.rookery.io/proxy": "true"}}, "spec": {"containers": [{"name": "vpn"}]}}`,
 	}).all
 	if app := all[0]; !app.isOn("proxy") || app.networkMode != "container:"+all[1].ID {

@@ -17,7 +17,7 @@ type view struct {
 	versions  map[string]string // by scope: where a watch of its pods begins
 	own, self string            // the sidecar's namespace and pod; empty for a user
 	all       []*instance       // the oldest first
-	claims    []claimIn
+	volumes   map[string]volume // by name
 	// claimsRefused is why the caller may not list the claims of a scope; nil: it may list all.
 	claimsRefused error
 	private       sync.Map // see [server.maySeePrivate]

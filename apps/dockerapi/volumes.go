@@ -3,7 +3,6 @@ package dockerapi
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -19,58 +18,36 @@ import (
 // localDriver is the driver of every volume, as Docker's clients know it.
 const localDriver = "local"
 
-// claimIn is a claim with its namespace.
-type claimIn struct {
-	*v1.PersistentVolumeClaim
-	in *namespace
-}
-
-// volumes returns the claims that are volumes to Docker, by name. Of projects that share a volume, the first has it.
-func (v *view) volumes() (map[string]volume, error) {
-	all := map[string]volume{}
-	for _, claim := range v.claims {
-		name := container.VolumeName(claim.PersistentVolumeClaim)
-		if first, seen := all[name]; name == "" || seen && !claim.CreationTimestamp.Time.Before(first.CreatedAt) {
-			continue
-		}
-		labels, err := claim.labels(name)
-		if err != nil {
-			return nil, err
-		}
-		all[name] = volume{Name: name, Driver: localDriver, Scope: "local", CreatedAt: claim.CreationTimestamp.UTC(), Labels: labels}
+// addVolume adds a claim unless it stands for a bind mount. Of the claims by which projects share a volume, the oldest
+// counts. After an error the volume lacks its own labels.
+func (v *view) addVolume(claim *v1.PersistentVolumeClaim, project string) error {
+	name, created := container.VolumeName(claim), claim.CreationTimestamp.UTC()
+	if first, seen := v.volumes[name]; name == "" || seen && !created.Before(first.CreatedAt) {
+		return nil
 	}
-	return all, v.claimsRefused
-}
-
-// labels returns those that the volume with a name has under Docker Compose.
-func (c claimIn) labels(name string) (map[string]string, error) {
+	var own map[string]string
+	err := json.Unmarshal([]byte(cmp.Or(claim.Annotations[compose.VolumeLabelsAnnotation], "{}")), &own)
 	labels := map[string]string{}
-	if err := json.Unmarshal([]byte(cmp.Or(c.Annotations[compose.VolumeLabelsAnnotation], "{}")), &labels); err != nil || labels == nil {
-		return nil, fmt.Errorf("the labels of volume %s are damaged: remove them with `rookery annotate -n %s pvc %s %s-`",
-			name, c.Namespace, c.Name, compose.VolumeLabelsAnnotation)
-	}
-	switch c.Labels[alias.KindLabel] {
+	maps.Copy(labels, own)
+	switch claim.Labels[alias.KindLabel] {
 	case alias.Anonymous:
 		labels["com.docker.volume.anonymous"] = ""
 	case alias.Named:
-		labels[labelPrefix+"project"] = c.in.project()
-		if key, derived := strings.CutPrefix(name, c.in.project()+"_"); derived { // the key of one with `name:` is not stored
+		labels[labelPrefix+"project"] = project
+		if key, derived := strings.CutPrefix(name, project+"_"); derived { // the key of one with `name:` is not stored
 			labels[labelPrefix+"volume"] = key
 		}
 	}
-	return labels, nil
+	if v.volumes == nil {
+		v.volumes = map[string]volume{}
+	}
+	v.volumes[name] = volume{Name: name, Driver: localDriver, Scope: "local", CreatedAt: created, Labels: labels}
+	return err
 }
 
 func listVolumes(v *view, r *http.Request) (any, error) {
 	f, err := filtersOf(r, "name", "label", "driver", "dangling")
-	if err == nil {
-		err = f.checkBool("dangling")
-	}
-	if err != nil {
-		return nil, err
-	}
-	all, err := v.volumes()
-	if err != nil {
+	if err := cmp.Or(err, f.checkBool("dangling"), v.claimsRefused); err != nil {
 		return nil, err
 	}
 	used := map[string]bool{}
@@ -80,21 +57,18 @@ func listVolumes(v *view, r *http.Request) (any, error) {
 		}
 	}
 	found := []volume{}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if f.named(name) && f.labelled(all[name].Labels) && f.is("driver", localDriver) && f.isBool("dangling", !used[name]) {
-			found = append(found, all[name])
+	for _, name := range slices.Sorted(maps.Keys(v.volumes)) {
+		if f.named(name) && f.labelled(v.volumes[name].Labels) && f.is("driver", localDriver) && f.isBool("dangling", !used[name]) {
+			found = append(found, v.volumes[name])
 		}
 	}
 	return struct{ Volumes []volume }{found}, nil
 }
 
 func inspectVolume(v *view, r *http.Request) (any, error) {
-	all, err := v.volumes()
-	if err != nil {
-		return nil, err
-	}
-	if found, exists := all[r.PathValue("name")]; exists {
+	name := r.PathValue("name")
+	if found, exists := v.volumes[name]; exists {
 		return found, nil
 	}
-	return nil, fail(http.StatusNotFound, "get %s: no such volume", r.PathValue("name"))
+	return nil, cmp.Or(v.claimsRefused, fail(http.StatusNotFound, "get %s: no such volume", name))
 }

@@ -65,7 +65,7 @@ func (p *Project) Attach(ctx context.Context, c container.Container, streams Str
 		if now != nil && now.Run == c.Run && !now.Active() {
 			code = now.ExitCode
 		}
-		return now == nil || now.Run != c.Run || now.State != container.Running || time.Since(began) > tellAfter, nil
+		return now == nil || now.Run != c.Run || !now.Runs() || time.Since(began) > tellAfter, nil
 	})
 	return cmp.Or(err, Exit(code))
 }

@@ -60,10 +60,13 @@ func (p *Project) Container(ctx context.Context, service string, index int) (con
 	}
 	replicas := filter(all, func(c container.Container) bool { return !c.OneOff && (index == 0 || c.Number == index) })
 	all = append(slices.Clone(replicas), filter(all, func(c container.Container) bool { return c.OneOff && index == 0 })...)
-	if i := slices.IndexFunc(all, func(c container.Container) bool { return c.State == container.Running }); i >= 0 {
+	if i := slices.IndexFunc(all, container.Container.Runs); i >= 0 {
 		return all[i], nil
 	}
 	switch {
+	case len(replicas) > 0 && replicas[0].Unreachable:
+		return container.Container{}, fmt.Errorf("service %q %w on a peer that answers (container %s is on %s): see `rookery status`",
+			service, ErrNotRunning, replicas[0].Name, replicas[0].Peer)
 	case len(replicas) > 0 && replicas[0].State == container.Paused:
 		return container.Container{}, fmt.Errorf("container %s is paused: `rookery compose unpause %s` lets it go on", replicas[0].Name, service)
 	case len(replicas) > 0:
@@ -73,4 +76,12 @@ func (p *Project) Container(ctx context.Context, service string, index int) (con
 		return container.Container{}, fmt.Errorf("service %q %w container #%d: `rookery compose ps` lists them", service, ErrNotRunning, index)
 	}
 	return container.Container{}, fmt.Errorf("service %q %w: `rookery compose up -d %[1]s` starts it", service, ErrNotRunning)
+}
+
+// stateOf returns the state of a container for a message.
+func stateOf(c container.Container) string {
+	if c.Unreachable {
+		return "on an unreachable peer"
+	}
+	return c.State
 }

@@ -73,11 +73,11 @@ func (p *Project) CopyIn(ctx context.Context, service string, o CopyOptions) err
 		return err
 	}
 	others := filter(all, func(c container.Container) bool {
-		return o.Index == 0 && c.PodName() != first.PodName() && c.State != container.Removing && (!c.OneOff || o.All && c.State == container.Running)
+		return o.Index == 0 && c.PodName() != first.PodName() && c.State != container.Removing && (!c.OneOff || o.All && c.Runs())
 	})
 	for _, c := range append([]container.Container{first}, others...) {
-		if c.State != container.Running {
-			p.warn(servicePath(service), "container %s is %s, and gets no copy", c.Name, c.State)
+		if !c.Runs() {
+			p.warn(servicePath(service), "container %s is %s, and gets no copy", c.Name, stateOf(c))
 			continue
 		}
 		to := p.tarIn(ctx, c)
@@ -188,7 +188,7 @@ func (t tarIn) hasEnded(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, tellAfter)
 	defer cancel()
 	return t.project.until(ctx, func(s *snapshot) (bool, error) {
-		return !slices.ContainsFunc(s.containers(nil), func(c container.Container) bool { return c.ID == t.ID && c.State == container.Running }), nil
+		return !slices.ContainsFunc(s.containers(nil), func(c container.Container) bool { return c.ID == t.ID && c.Runs() }), nil
 	}) == nil
 }
 

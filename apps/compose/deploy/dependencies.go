@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -51,8 +52,11 @@ func (t *starter) checkDependencies(ctx context.Context, s *snapshot, w *workloa
 
 // waits tells whether a container of the workload has yet to start.
 func (w *workload) waits() bool {
-	return slices.ContainsFunc(w.CurrentContainers(), func(c container.Container) bool { return c.State == container.Created || c.Pending })
+	return slices.ContainsFunc(w.CurrentContainers(), func(c container.Container) bool { return isAwaited(c) || c.Pending })
 }
+
+// isAwaited reports whether a container has not started, or is not known to run since its peer became unreachable.
+func isAwaited(c container.Container) bool { return c.State == container.Created || c.Unreachable }
 
 // meets tells whether one of the workload's services has reached a condition of depends_on, or fails if it never will.
 func (w *workload) meets(service, condition string) (bool, error) {
@@ -88,7 +92,7 @@ func conditionOf(condition string) podoptions.Condition {
 }
 
 func notCompleted(w *workload, service string) error {
-	why := w.View.Failure
+	why := cmp.Or(w.View.Failure, "it has not run to its end")
 	for _, c := range w.CurrentContainers() {
 		if c.Service == service && c.ExitCode != 0 {
 			why = fmt.Sprintf("exit %d", c.ExitCode)

@@ -38,7 +38,7 @@ func (c Client) Resolver(model *types.Project) (func(path string) (string, error
 // running returns the replicas of a service that run. Without any, the error is [ErrNotRunning].
 func (d Development) running(ctx context.Context, service string) ([]container.Container, error) {
 	all, err := d.Project.Containers(ctx, []string{service})
-	all = filter(all, func(c container.Container) bool { return !c.OneOff && c.State == container.Running })
+	all = filter(all, func(c container.Container) bool { return !c.OneOff && c.Runs() })
 	if err == nil && len(all) == 0 {
 		err = fmt.Errorf("service %q %w", service, ErrNotRunning)
 	}

@@ -137,7 +137,7 @@ func (p *Project) freeze(ctx context.Context, services []string, verb podoptions
 	o, said := p.orders(verb, dockerwire.OrderRequest{}), map[string]bool{}
 	return p.until(ctx, func(s *snapshot) (bool, error) {
 		all := filter(s.containers(services), func(c container.Container) bool {
-			return !c.OneOff && (c.State == container.Running || c.State == container.Paused || c.Unreachable)
+			return !c.OneOff && c.Up()
 		})
 		if err := o.give(ctx, all, ""); err != nil {
 			return false, err

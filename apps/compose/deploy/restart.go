@@ -73,7 +73,7 @@ func (r *restarter) resume(ctx context.Context, s *snapshot, companions []unit) 
 	defer cancel()
 	var ran []container.Container
 	for _, u := range companions {
-		ran = append(ran, filter(s.containersOf(u), func(c container.Container) bool { return c.State == container.Running && !r.has(c) })...)
+		ran = append(ran, filter(s.containersOf(u), func(c container.Container) bool { return c.Runs() && !r.has(c) })...)
 	}
 	return r.Project.orders(podoptions.VerbStart, dockerwire.OrderRequest{}).give(ctx, ran, "Starting")
 }

@@ -141,11 +141,10 @@ func (t *stopper) noteHook(c container.Container) {
 
 // keepStopped keeps a controller from making pods that would run: a Job's next try, or the replicas that are missing.
 func (t *stopper) keepStopped(ctx context.Context, w *workload, containers []container.Container) error {
-	waits := func(c container.Container) bool { return c.State == container.Created }
 	switch {
 	case w == nil || w.Stopped || w.Finished || w.Kind == kindPod:
 		return nil
-	case w.Kind == kindJob && (w.Retries || slices.ContainsFunc(containers, waits)):
+	case w.Kind == kindJob && (w.Retries || slices.ContainsFunc(containers, isAwaited)):
 		err := t.suspend(ctx, w)
 		if apierrors.IsForbidden(err) && !slices.ContainsFunc(containers, func(c container.Container) bool { return c.Pod == nil }) {
 			return nil // an operator may not, and her orders hold for the next pods too

@@ -207,7 +207,7 @@ func (t *starter) checkContainer(w *workload, c container.Container) (reached bo
 	if c.Order.Stops() && !c.OneOff {
 		return false, fmt.Errorf("container %s was stopped while it started", c.Name)
 	}
-	if c.State == container.Created || c.Pending {
+	if isAwaited(c) || c.Pending {
 		return t.checkUnstarted(w, c)
 	}
 	if message := health.StartError(c.Pod, c.Spec.Name); message != "" && (c.Final || !t.before[c.Run]) {
@@ -257,10 +257,10 @@ func (t *starter) checkUnstarted(w *workload, c container.Container) (reached bo
 	}
 	all := w.CurrentContainers()
 	switch {
-	case slices.ContainsFunc(all, func(c container.Container) bool { return c.State == container.Running }) && (err != nil || health.Silenced(c.Pod)):
+	case slices.ContainsFunc(all, func(c container.Container) bool { return c.Runs() }) && (err != nil || health.Silenced(c.Pod)):
 		t.warn(servicePath(c.Service), "%s waits, and the other replicas run: %s", c.Name, start.Why)
 		return true, nil
-	case slices.ContainsFunc(all, func(c container.Container) bool { return c.State == container.Created && !c.Start().Unplaced }):
+	case slices.ContainsFunc(all, func(c container.Container) bool { return isAwaited(c) && !c.Start().Unplaced }):
 		return false, nil // that one may yet run
 	}
 	return false, err
