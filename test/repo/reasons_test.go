@@ -17,7 +17,7 @@ import (
 // readsMessages are the files and folders that may search a message, by the reason for which they may.
 var readsMessages = map[string][]string{
 	"Kubernetes gives one reason for many causes": {
-		"cmd/kubectl/successors.go", "apps/compose/deploy/obstacle.go", "apps/compose/deploy/rehearse.go", "apps/delivery/apply/needs.go",
+		"cmd/kubectl/successors.go", "api/container/statustext.go", "apps/compose/deploy/rehearse.go", "apps/delivery/apply/needs.go",
 		"apps/delivery/apply/pods.go", "apps/delivery/apply/yield.go", "admin/status/obstacle.go",
 	},
 	"Kubernetes' exec protocol passes the runtime's error on as text":      {"apps/compose/deploy/exec.go", "api/podoptions/exec.go"},
