@@ -102,7 +102,7 @@ func TestLife(t *testing.T) {
 	s.finds("b", "data", "lost")
 	s.keptOn("a", lifecycle.Replaced)
 	s.must(s.peer("a").Discard(t.Context(), "b", kept.Kept.ID))
-	if _, there := s.inventory("b").Data[name]; there || intact() == nil {
+	if _, there := s.inventory("b").Data[name]; there || dir.Intact() == nil {
 		t.Error("what was discarded is there")
 	}
 	s.finds("b", "data", "lost")
