@@ -84,6 +84,13 @@ func TestSynchronousLosesNoCommit(t *testing.T) {
 		names, spread = plan(t, random, labtest.Number(t, "ROOKERY_STEPS", 100)), 100
 	}
 	s := openShop(t)
+	t.Cleanup(func() {
+		if t.Failed() {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+			defer cancel()
+			t.Log(shared.Run(ctx, s.primary, "sh", "-c", "rookery status; rookery volumes; rookery pools"))
+		}
+	})
 	for i, name := range names {
 		s.sells(1 + random.IntN(spread)) // or each fault would come right after the snapshot of a new session
 		began := time.Now()

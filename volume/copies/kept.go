@@ -60,17 +60,17 @@ func (c *Copier) age(ending bool) error {
 }
 
 const (
-	// scarce is the room at which deleted claims' data is given up, in bytes above what volumes leave free.
+	// scarce is the room at which kept data gives way, in bytes above what volumes leave free.
 	scarce = 512 << 20
 	// freeing is how long a store may take to have the room of what was deleted.
 	freeing = 30 * time.Second
 )
 
-// shortage tells whether deleted claims' data has to make room.
+// shortage tells whether kept data has to make room.
 func (c *Copier) shortage() (s lifecycle.Shortage) {
 	c.mu.Lock()
 	for _, l := range c.state.local {
-		if l.Kept != nil && l.Kept.Reason == lifecycle.Deleted && (c.work.spared == 0 || c.now()-c.work.spared > freeing) {
+		if l.Kept.GivesWay() && (c.work.spared == 0 || c.now()-c.work.spared > freeing) {
 			s.Local, s.Replicated = s.Local || l.About.Local, s.Replicated || !l.About.Local
 		}
 	}

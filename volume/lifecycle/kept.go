@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -105,22 +106,34 @@ func (p *planner) leftovers() {
 		case r != nil && !r.Ending || !l.exists() || p.Broken && !l.About.Local:
 		case l.Kept == nil && r == nil:
 			p.do(Action{Kind: Note, Volumes: []string{name}, About: l.About, Kept: orphaned(l)})
-		case l.Kept == nil || l.Kept.Life < 0 || p.needed(name) || p.unproven(l.Kept):
+		case l.Kept == nil || l.Kept.Life < 0 || p.needed(name) || p.unproven(l):
 		case l.Kept.Age >= l.Kept.Life:
 			p.do(Action{Kind: Discard, Volumes: []string{name}})
-		case l.Kept.Reason == Deleted && l.Pool == "" && (l.About.Local && p.Short.Local || !l.About.Local && p.Short.Replicated):
-			if oldest == "" || l.Kept.Age > p.Local[oldest].Kept.Age {
+		case l.Kept.GivesWay() && l.Pool == "" && (l.About.Local && p.Short.Local || !l.About.Local && p.Short.Replicated):
+			if oldest == "" || goesFirst(l, p.Local[oldest]) {
 				oldest = name
 			}
 		case l.Files && l.Writable: // another volume can go on only from a snapshot
 			p.do(Action{Kind: Seal, Volumes: []string{name}, Epochs: []int{l.Head.Epoch}, At: p.Now})
 		}
 	}
-	if oldest != "" {
+	if l, found := p.Local[oldest]; found {
+		what := "The data of the deleted claim " + l.About.Claim
+		if l.Kept.Reason == Unsynced {
+			what = "The data of " + l.About.Claim + " from before a failover, which has no synced write that the volume lacks,"
+		}
 		p.do(Action{Kind: Discard, Volumes: []string{oldest}, Event: Event{Reason: "KeptDataDeleted", Warning: true,
-			Message: fmt.Sprintf("The data of the deleted claim %s was removed early from %s: the disk is nearly full",
-				p.Local[oldest].About.Claim, p.Self)}})
+			Message: fmt.Sprintf("%s was removed early from %s: the disk is nearly full", what, p.Self)}})
 	}
+}
+
+// GivesWay reports whether the data is deleted early when its disk is nearly full. It has nothing that a user has not given up.
+func (k *Kept) GivesWay() bool { return k != nil && (k.Reason == Deleted || k.Reason == Unsynced) }
+
+// goesFirst orders the data that gives way: what failovers have left before deleted claims, and then the oldest.
+func goesFirst(a, b Local) bool {
+	return cmp.Or(rank(b.Kept.Reason == Unsynced)-rank(a.Kept.Reason == Unsynced), cmp.Compare(b.Kept.Age, a.Kept.Age),
+		cmp.Compare(a.Head.Snapshot, b.Head.Snapshot)) < 0
 }
 
 // orphaned is how data is kept whose record went while this peer did not look. That was a deletion, or the cluster's
@@ -138,10 +151,18 @@ func orphaned(l Local) *Kept {
 }
 
 // unproven reports whether data is left from a synchronous failover that may not have completed. The new primary has all synced
-// writes only after its replay, which a replica in sync proves.
-func (p *planner) unproven(kept *Kept) bool {
-	r := p.record(kept.Of)
-	return kept.Reason == Unsynced && r != nil && !r.Ending && len(r.InSync) == 0 && !(r.Primary() == p.Self && p.whole(group{r}))
+// writes only after its replay. A replica in sync proves that, and so does data that a later failover has left here.
+func (p *planner) unproven(l Local) bool {
+	r := p.record(l.Kept.Of)
+	if l.Kept.Reason != Unsynced || r == nil || r.Ending || len(r.InSync) > 0 || r.Primary() == p.Self && p.whole(group{r}) {
+		return false
+	}
+	for _, other := range p.Local {
+		if k := other.Kept; k != nil && k.Reason == Unsynced && k.Of == l.Kept.Of && other.Head.Snapshot > l.Head.Snapshot {
+			return false
+		}
+	}
+	return true
 }
 
 // needed tells whether a pod has data of this peer, or a volume is about to begin with it.

@@ -39,7 +39,7 @@ func Wake(v *View) (in time.Duration) {
 	p := newPlanner(v)
 	in = time.Minute
 	for _, l := range v.Local {
-		if l.Kept != nil && l.Kept.Reason == Deleted {
+		if l.Kept.GivesWay() {
 			in = Every // the disk may get full
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // journaled is [pair] with a pod, whose volumes are synchronous and served. h2 is a mirror that is in sync.
@@ -152,6 +153,34 @@ func TestAFailoverReplaysFirst(t *testing.T) {
 	}
 	if kept := only(t, Plan(back), Salvage).Kept; kept.Reason != Diverged {
 		t.Errorf("after the promotion of a copy without the journal, it keeps its data as %+v", kept)
+	}
+}
+
+// What failovers have left must not take the room that the volume's next copy needs.
+func TestUnsyncedDataGivesWay(t *testing.T) {
+	for _, c := range []struct {
+		inSync     []string
+		have, want string
+	}{
+		{nil, "second third deleted", "second"},
+		{nil, "third deleted", "deleted"}, // the last replay may have failed
+		{[]string{"h2"}, "third deleted", "third"},
+	} {
+		v := pair("h3")
+		v.Records, v.Local, v.Short.Replicated = slices.Clone(v.Records), map[string]Local{}, true
+		for i := range v.Records {
+			v.Records[i].InSync = c.inSync
+		}
+		for name := range strings.FieldsSeq(c.have) {
+			kept := &Kept{Reason: Unsynced, Of: "log", Life: KeepDeleted}
+			if name == "deleted" {
+				kept = &Kept{Reason: Deleted, Of: name, Age: time.Hour, Life: KeepDeleted}
+			}
+			v.Local[name] = Local{Entry: Entry{Kept: kept, Head: Position{Snapshot: name}}, Snapshots: []string{name}}
+		}
+		if got := only(t, Plan(v), Discard).Volumes[0]; got != c.want {
+			t.Errorf("with %q in sync, %s of %s is deleted, want %s", c.inSync, got, c.have, c.want)
+		}
 	}
 }
 
