@@ -35,7 +35,7 @@ const (
 // SocketAccountPrefix begins the name of the ServiceAccount of a pod that mounts docker.sock.
 const SocketAccountPrefix = "docker-socket."
 
-// SocketVolume is the volume of a pod that has its docker.sock.
+// SocketVolume is the name of the pod volume that contains docker.sock.
 const SocketVolume = "rookery-docker-socket"
 
 // MissingEnvFiles is an extension of a loaded project, of type map[string]string. It has, by service, a required env_file

@@ -116,7 +116,7 @@ func ofTemplate(template *v1.PodTemplateSpec, name string) Container {
 	return c
 }
 
-// StatusOf returns the status of a pod's container; the zero value if its peer has reported none.
+// StatusOf returns the status of the named container in a pod. It returns the zero value if no status has been reported.
 func StatusOf(pod *v1.Pod, name string) v1.ContainerStatus {
 	for _, status := range pod.Status.ContainerStatuses {
 		if status.Name == name {

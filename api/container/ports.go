@@ -14,7 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/published"
 )
 
-// Port is a published port or a range of them, and the first port of the container to which it leads.
+// Port maps a published port, or a range of ports, to a container. Target is the first port on the container's side.
 type Port struct {
 	published.Port
 	Target int

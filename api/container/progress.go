@@ -57,7 +57,7 @@ func (p Progress) Meets(condition podoptions.Condition) Outcome {
 
 // Progress returns how far the container has come, as its peer has last reported.
 func (c Container) Progress() Progress {
-	// After a reboot the status has the last end while the container waits for dependencies of its own.
+	// After a reboot, the status still shows the previous exit while the container waits for its own dependencies.
 	creating := c.Status.State.Waiting != nil && c.Status.State.Waiting.Reason == "ContainerCreating"
 	return Progress{
 		Starting:  c.Pending && c.Order.Starts() || creating && !c.Final,

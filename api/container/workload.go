@@ -127,8 +127,9 @@ func (w *Workload) Adopt(pods []*v1.Pod, sets []*appsv1.ReplicaSet) {
 	})
 }
 
-// AdoptLabelled is [Workload.Adopt] for a caller that may lack the ReplicaSets. pods are those with the workload's service
-// label, which can include the last pods of a deleted workload of the same name. It leaves [Workload.Current] empty.
+// AdoptLabelled assigns pods to the workload without checking their owners, for callers that cannot list ReplicaSets. The
+// caller selects the pods by their service label, so they may include those of a deleted workload with the same name.
+// Unlike [Workload.Adopt], it does not set [Workload.Current].
 func (w *Workload) AdoptLabelled(pods []*v1.Pod, sets []*appsv1.ReplicaSet) {
 	w.identify(sets)
 	w.Pods = slices.DeleteFunc(slices.Clone(pods), podoptions.Lost)

@@ -18,7 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
-// hostConfig returns what the container may do and use on its machine. The caller fills in PortBindings.
+// hostConfig returns Docker's HostConfig for the container. PortBindings is left empty for the caller to fill in.
 func (c *instance) hostConfig(mounts []mountPoint) hostConfig {
 	options := c.options()
 	own := options.Container(c.Spec.Name)
@@ -134,7 +134,7 @@ func securityOptions(own *v1.SecurityContext, ofPod *v1.PodSecurityContext, proc
 	return all
 }
 
-// profileName returns "" for the runtime's default profile.
+// profileName returns Docker's name for a seccomp or AppArmor profile, or "" for the runtime's default profile.
 func profileName(unconfined bool, local *string) string {
 	if unconfined {
 		return "unconfined"

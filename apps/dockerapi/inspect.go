@@ -5,12 +5,10 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	docker "github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/network"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/health"
@@ -51,8 +49,6 @@ func (c *instance) inspect() inspection {
 	}
 	return found
 }
-
-func stamp(t metav1.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 func (c *instance) state() state {
 	s := state{

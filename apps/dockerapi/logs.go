@@ -100,8 +100,8 @@ func copyLines(to io.Writer, from io.Reader) error {
 // maxMessage is the length at which Docker sends a part of a line.
 const maxMessage = 16 << 10
 
-// entries turns the entries of one stream into Docker's messages, and selects these by their times. Each write is an entry:
-// a line with its time, or a part of one. As in Docker, a message is a whole line unless that is long, and each has a time.
+// entries converts one log stream to Docker's messages, and drops the lines outside a time range. Each call of Write receives
+// a timestamped line or a fragment of one. As Docker does, it joins fragments into one message of up to [maxMessage] bytes.
 type entries struct {
 	to           io.Writer
 	since, until time.Time

@@ -8,11 +8,11 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/moby/api/types/network"
 	"github.com/moby/moby/api/types/system"
 	"golang.org/x/sys/unix"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/container"
 )
@@ -43,7 +43,7 @@ func info(v *view, _ *http.Request) (any, error) {
 	memory, err := machineMemory()
 	i := system.Info{
 		ID: idOf(v.own), Name: "rookery", ServerVersion: dockerVersion, OperatingSystem: "Rookery", OSType: "linux",
-		Architecture: runtime.GOARCH, NCPU: runtime.NumCPU(), MemTotal: memory, SystemTime: stamp(metav1.Now()),
+		Architecture: runtime.GOARCH, NCPU: runtime.NumCPU(), MemTotal: memory, SystemTime: time.Now().UTC().Format(time.RFC3339Nano),
 		Containers: len(v.all), Images: len(v.images(nil)), LoggingDriver: logDriver,
 	}
 	for _, c := range v.all {

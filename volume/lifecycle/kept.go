@@ -85,7 +85,8 @@ func (p *planner) end(r *Record) {
 		} else if r.Local && l.Pool != "" && r.Primary() != p.Self { // its disk was moved here, and the claim seemed lost
 			kept = &Kept{Reason: Orphaned, Life: -1}
 		}
-		if kept.InSync = slices.Contains(r.InSync, p.Self); r.Descends(l.Head) {
+		kept.InSync = slices.Contains(r.InSync, p.Self)
+		if r.Descends(l.Head) {
 			kept.History = slices.DeleteFunc(slices.Clone(r.History), func(e Epoch) bool { return e.Number > l.Head.Epoch })
 		}
 		p.do(Action{Kind: Note, Volumes: []string{r.Name}, About: about, Kept: kept})
@@ -127,7 +128,8 @@ func (p *planner) leftovers() {
 	}
 }
 
-// GivesWay reports whether the data is deleted early when its disk is nearly full. It has nothing that a user has not given up.
+// GivesWay reports whether the data is deleted early when its disk is nearly full. That applies to the data of deleted claims,
+// and to what a synchronous failover leaves on the old primary.
 func (k *Kept) GivesWay() bool { return k != nil && (k.Reason == Deleted || k.Reason == Unsynced) }
 
 // goesFirst orders the data that gives way: what failovers have left before deleted claims, and then the oldest.

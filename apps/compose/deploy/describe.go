@@ -36,7 +36,7 @@ func Objects(model *types.Project, plan *compose.Plan) (objects []*unstructured.
 	return objects, nil
 }
 
-// describe gives a workload its [description].
+// describe gives a workload its [container.Description].
 func describe(o *object, model *types.Project, plan *compose.Plan) error {
 	w, err := readWorkload(plan.Project, o)
 	if err != nil {
