@@ -13,6 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/container"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/apps/compose/translate"
 )
 
 // checkDependencies fails if a container depends on one that has failed. The cluster has those wait that have not
@@ -66,7 +67,7 @@ func (w *workload) meets(service, condition string) (bool, error) {
 		}
 		return w.Finished, nil
 	}
-	met, awaited := len(w.Current) >= int(w.View.Wanted), conditionOf(condition)
+	met, awaited := len(w.Current) >= int(w.View.Wanted), translate.Condition(condition)
 	for _, c := range w.currentOf(service) {
 		switch outcome := c.Progress().Meets(awaited); {
 		case !outcome.Failed():
@@ -78,17 +79,6 @@ func (w *workload) meets(service, condition string) (bool, error) {
 		}
 	}
 	return met, nil
-}
-
-// conditionOf translates a condition of depends_on.
-func conditionOf(condition string) podoptions.Condition {
-	switch condition {
-	case composetypes.ServiceConditionHealthy:
-		return podoptions.WhenHealthy
-	case composetypes.ServiceConditionCompletedSuccessfully:
-		return podoptions.WhenCompleted
-	}
-	return podoptions.WhenStarted
 }
 
 func notCompleted(w *workload, service string) error {

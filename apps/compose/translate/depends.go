@@ -10,18 +10,23 @@ import (
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 )
 
+// Condition converts a condition of depends_on to the condition of a pod's dependency.
+func Condition(declared string) podoptions.Condition {
+	switch declared {
+	case types.ServiceConditionHealthy:
+		return podoptions.WhenHealthy
+	case types.ServiceConditionCompletedSuccessfully:
+		return podoptions.WhenCompleted
+	}
+	return podoptions.WhenStarted
+}
+
 // setDependencies has a service wait for the enabled ones that it depends on: behind a scheduling gate for those of
 // other pods, and on its peer for those of its own.
 func (t *translation) setDependencies(s *service) {
 	for _, name := range t.dependenciesOf(s.Name) {
 		on, declared := t.serviceNamed(name), s.DependsOn[name]
-		d := podoptions.Dependency{Container: on.container.Name, Condition: podoptions.WhenStarted, Optional: !declared.Required}
-		switch declared.Condition {
-		case types.ServiceConditionHealthy:
-			d.Condition = podoptions.WhenHealthy
-		case types.ServiceConditionCompletedSuccessfully:
-			d.Condition = podoptions.WhenCompleted
-		}
+		d := podoptions.Dependency{Container: on.container.Name, Condition: Condition(declared.Condition), Optional: !declared.Required}
 		if d.Condition == podoptions.WhenHealthy && slices.Equal(on.options.Healthcheck.Test, []string{podoptions.TestNone}) {
 			t.warn(s.key("depends_on"), "the health check of %s is disabled, so it counts as healthy once it has started", name)
 		}
