@@ -40,6 +40,11 @@ func (v Verb) Halts() bool { return v.Stops() || v == VerbPause }
 // Starts tells whether the verb has a container run.
 func (v Verb) Starts() bool { return v == VerbStart || v == VerbRestart || v == VerbUnpause }
 
+// LeavesAs reports whether two verbs leave a container in the same state: stopped, paused or free to run.
+func (v Verb) LeavesAs(other Verb) bool {
+	return v.Stops() == other.Stops() && v.Halts() == other.Halts()
+}
+
 // Order has a peer act on one container in place. The zero value orders nothing.
 type Order struct {
 	// ID is any text that the container's previous order did not have. The peer repeats it in its [Report].
@@ -71,6 +76,14 @@ func (o Order) Validate() error {
 func (o Order) String() string {
 	text, _ := json.Marshal(o) // strings and numbers always encode
 	return string(text)
+}
+
+// Patch returns the merge patch that gives the order to a container. It applies only to this version of the pod.
+func (o Order) Patch(pod *v1.Pod, container string) []byte {
+	text, _ := json.Marshal(map[string]any{"metadata": map[string]any{ // strings always encode
+		"resourceVersion": pod.ResourceVersion, "annotations": map[string]string{OrderPrefix + container: o.String()},
+	}})
+	return text
 }
 
 // ParseOrder reads the value of an order's annotation.

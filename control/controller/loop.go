@@ -32,6 +32,7 @@ func ours() []controller {
 		{name: "nas-provisioner", user: "persistent-volume-binder", run: runShareProvisioner, rare: rare(classesOf, volumesOf), counts: isOfShare},
 		{name: "rollout", user: "deployment-controller", run: runUpdates, rare: rare(deploymentsOf, replicaSetsOf), counts: hasUpdate},
 		{name: "dependencies", user: "replicaset-controller", run: runGates, rare: rare(allPodsOf), counts: isGated},
+		{name: "wanted-state", user: "replicaset-controller", run: runOrderRepairer, rare: rare(allPodsOf), counts: isNumbered},
 		{name: "no-place", user: "replicaset-controller", run: runPlaceJudge, rare: rare(allPodsOf), counts: isUnplaced},
 		{name: "checkpoint-gates", user: "replicaset-controller", run: runCheckpointGates, rare: rare(allPodsOf), counts: awaitsCheckpoint},
 		{name: "undo", user: "deployment-controller", run: runUndo},

@@ -12,7 +12,10 @@ import (
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
@@ -199,5 +202,63 @@ func TestAPausedJobStaysSoInItsNextPod(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.Must(p.Order("unpause", u.pod(s, "pause").Name))
 		u.pod(s, "start")
+	})
+}
+
+// wantedState returns the label with the wanted state of the first container of web.
+func wantedState(s *Site) podoptions.Verb {
+	d, err := ask(s.Peers[0], func(ctx context.Context, c *Client) (*appsv1.Deployment, error) {
+		return c.Kube.AppsV1().Deployments(namespace).Get(ctx, web, metav1.GetOptions{})
+	})
+	s.Must(err)
+	return podoptions.Verb(d.Labels[replica.HaltedLabel("web", 1)])
+}
+
+// The pod agrees with its workload as soon as both requests have returned, without the leader's repair.
+func TestOrdersAtTheSameTimeLeaveOneState(t *testing.T) {
+	Run(t, 3, func(s *Site) {
+		u, w := unit{web, 1}, NewWalk(1)
+		s.Must(s.Peers[0].Apply("web", composed(Web(web, 1, 1), "web")))
+		name := u.pod(s, "start").Name
+		for range 30 {
+			var both sync.WaitGroup
+			for _, verb := range []podoptions.Verb{"stop", pick(w, []podoptions.Verb{"restart", "start"})} {
+				p := pick(w, s.Peers)
+				both.Go(func() { s.Must(p.Order(verb, name)) })
+			}
+			both.Wait()
+			pod, err := ask(s.Peers[0], func(ctx context.Context, c *Client) (*v1.Pod, error) {
+				return c.Kube.CoreV1().Pods(namespace).Get(ctx, name, metav1.GetOptions{})
+			})
+			s.Must(err)
+			wanted := wantedState(s)
+			if order := podoptions.OrderOf(pod, "web"); !order.Verb.LeavesAs(wanted) {
+				s.Fatalf("the pod has the order %s, and its Deployment the label %q", order, wanted)
+			}
+			u.pod(s, wanted)
+		}
+	})
+}
+
+// A request may end after its first write.
+func TestAContainerFollowsItsWantedState(t *testing.T) {
+	Run(t, 1, func(s *Site) {
+		p, u := s.Peers[0], unit{web, 1}
+		s.Must(p.Apply("web", composed(Web(web, 1, 1), "web")))
+		before := u.pod(s, "start")
+		for _, verb := range []podoptions.Verb{"stop", "", "pause", "", "pause", "stop"} {
+			value := "null"
+			if verb != "" {
+				value = strconv.Quote(string(verb))
+			}
+			s.Must(p.Do(func(ctx context.Context, c *Client) error {
+				patch := fmt.Appendf(nil, `{"metadata": {"labels": {%q: %s}}}`, replica.HaltedLabel("web", 1), value)
+				_, err := c.Kube.AppsV1().Deployments(namespace).Patch(ctx, web, types.MergePatchType, patch, metav1.PatchOptions{})
+				return err
+			}))
+			if u.pod(s, verb).UID != before.UID {
+				s.Fatalf("the label %q has replaced the pod", verb)
+			}
+		}
 	})
 }

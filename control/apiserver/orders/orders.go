@@ -1,7 +1,8 @@
 // Package orders serves the subresources start, stop, restart, kill, pause and unpause of pods, which act on one
-// container as Docker's verbs do. It stores each as a podoptions.Order, which the pod's peer carries out. So a user needs
-// no right to change pods or workloads. Containers that need new pods, as those of a Job do, start by the subresources
-// start and restart of their workload. Package apiserver has authorized the request.
+// container as Docker's commands do. It stores the container's wanted state in its workload, and gives the pod a
+// podoptions.Order, which the pod's peer carries out. So a user needs no right to change pods or workloads. Containers
+// that need new pods, as those of a Job do, start by the subresources start and restart of their workload. Package
+// apiserver has authorized the request.
 package orders
 
 import (
@@ -16,18 +17,13 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/rand"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
-	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/api/replica/rerun"
 	"github.com/rundigitalplatform/rookery/api/reply"
-	"github.com/rundigitalplatform/rookery/api/workloads"
-	"github.com/rundigitalplatform/rookery/internal/pointers"
 )
 
 // Server answers the requests of [dockerwire.OrderRequest].
@@ -99,16 +95,15 @@ func (s Server) take(r *http.Request, verb podoptions.Verb) (none dockerwire.Ord
 		}
 		return none, s.signal(ctx, pod, container, signal)
 	}
-	switch changes, err := decide(pod, container, verb); {
+	changes, err := decide(pod, container, verb)
+	switch {
 	case errors.Is(err, errRunsOnce) && rerun.Applies(pod):
 		job := metav1.GetControllerOfNoCopy(pod)
 		return s.runAgain(ctx, workloadOrder{order, job.Kind, pod.Namespace, job.Name, job.UID, dryRun})
 	case err != nil || dryRun:
 		return dockerwire.OrderAnswer{Unchanged: !changes}, err
-	case !changes: // this completes an order that was stored by half
-		return dockerwire.OrderAnswer{Unchanged: true}, s.record(ctx, pod, container, verb)
 	}
-	return dockerwire.OrderAnswer{Order: order.ID}, s.store(ctx, pod, container, order)
+	return s.store(ctx, pod, container, order, changes)
 }
 
 // find returns the name of the container that is meant, if its peer can act on it.
@@ -124,68 +119,6 @@ func (s Server) find(ctx context.Context, pod *v1.Pod, asked dockerwire.OrderReq
 		return "", apierrors.NewBadRequest(fmt.Sprintf("pod %s has no container %q: name one of its containers", pod.Name, container))
 	}
 	return container, nil
-}
-
-// store writes an order into the pod, and into the workload what holds for the pod's successors. A failure in between
-// never leaves a successor stopped that should run.
-func (s Server) store(ctx context.Context, pod *v1.Pod, container string, order podoptions.Order) error {
-	if !order.Verb.Halts() {
-		if err := s.record(ctx, pod, container, order.Verb); err != nil {
-			return err
-		}
-	}
-	patch := patch{}.with(pod.UID, "metadata", "uid").with(order.String(), "metadata", "annotations", podoptions.OrderPrefix+container).json()
-	_, err := s.Client.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.MergePatchType, patch, patchOptions())
-	if err != nil || !order.Verb.Halts() {
-		return err
-	}
-	return s.record(ctx, pod, container, order.Verb)
-}
-
-// record sets or removes the [replica.HaltedLabel] of a container.
-func (s Server) record(ctx context.Context, pod *v1.Pod, container string, verb podoptions.Verb) error {
-	kind, name := workloads.Of(pod)
-	if kind != "Deployment" && kind != "DaemonSet" && kind != "Job" || pod.Annotations[podoptions.Annotation] == "" {
-		return nil
-	}
-	number, err := s.numberOf(ctx, pod)
-	if err != nil {
-		return err
-	}
-	var value any
-	if verb.Halts() {
-		value = verb
-	}
-	patch := patch{}.with(value, "metadata", "labels", replica.HaltedLabel(container, number)).json()
-	switch kind {
-	case "Deployment":
-		_, err = s.Client.AppsV1().Deployments(pod.Namespace).Patch(ctx, name, types.MergePatchType, patch, patchOptions())
-	case "DaemonSet":
-		_, err = s.Client.AppsV1().DaemonSets(pod.Namespace).Patch(ctx, name, types.MergePatchType, patch, patchOptions())
-	default:
-		_, err = s.Client.BatchV1().Jobs(pod.Namespace).Patch(ctx, name, types.MergePatchType, patch, patchOptions())
-	}
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	return err
-}
-
-// numberOf also knows that of a pod which an earlier version has made.
-func (s Server) numberOf(ctx context.Context, pod *v1.Pod) (int, error) {
-	if n := replica.Number(pod); n != 0 {
-		return n, nil
-	}
-	siblings, err := s.Client.CoreV1().Pods(pod.Namespace).List(ctx, metav1.ListOptions{LabelSelector: labels.Set(pod.Labels).String()})
-	if err != nil {
-		return 0, err
-	}
-	for _, r := range replica.Of(pointers.To(siblings.Items)) {
-		if r.Pod.UID == pod.UID {
-			return r.Number, nil
-		}
-	}
-	return 1, nil
 }
 
 func refusal(code int32, reason metav1.StatusReason, message string) error {
