@@ -102,6 +102,8 @@ type Finding struct {
 	Lacks Right `json:",omitempty"`
 	// PortHolder is the other namespace that publishes the port which it is about, if there is one.
 	PortHolder string `json:",omitempty"`
+	// Against is the service with which the service of Path conflicts. The finding holds only if both have containers.
+	Against string `json:",omitempty"`
 }
 
 // Right is something that only an administrator may do or allow.

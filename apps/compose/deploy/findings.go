@@ -76,11 +76,21 @@ func isAbout(f compose.Finding, services []string) bool {
 	return slices.ContainsFunc(services, func(s string) bool { return strings.HasPrefix(f.Path+".", servicePath(s)+".") })
 }
 
-// findings are those of the survey and the plan, without those of other services than these.
+// findings returns those of the survey and the plan that concern these services.
 func (u *upgrade) findings(services []string) []compose.Finding {
+	present := slices.Concat(services, servicesOf(unitsOf(u.before.workloads)))
 	return filter(slices.Concat(u.survey.Findings, u.plan.Findings), func(f compose.Finding) bool {
-		return isAbout(f, services) || !isAbout(f, u.model.ServiceNames()) && !isAboutOthersFile(f, u.model, services)
+		return concerns(f, u.model, services, present)
 	})
+}
+
+// concerns reports whether a finding matters to a command that acts on some services. present are those services, and
+// the ones that already have containers.
+func concerns(f compose.Finding, model *types.Project, services, present []string) bool {
+	if f.Against != "" {
+		return isAbout(f, services) && slices.Contains(present, f.Against) || isAbout(f, present) && slices.Contains(services, f.Against)
+	}
+	return isAbout(f, services) || !isAbout(f, model.ServiceNames()) && !isAboutOthersFile(f, model, services)
 }
 
 // isAboutOthersFile tells whether a finding is about a secret or config that only other services than these mount.

@@ -113,7 +113,10 @@ func (u *upgrade) commit(ctx context.Context) error {
 	return err
 }
 
-// Selection are the services that `up` starts for those that were named, sorted.
+// ErrNoService reports that a [Selection] is empty.
+var ErrNoService = errors.New("no service selected: the files have none, or each needs a --profile")
+
+// Selection returns the services that `up` starts for those that were named, sorted.
 func Selection(model *types.Project, named []string, noDeps bool) ([]string, error) {
 	policy := types.IncludeDependencies
 	if noDeps {
@@ -124,7 +127,7 @@ func Selection(model *types.Project, named []string, noDeps bool) ([]string, err
 		return nil, err
 	}
 	if len(selected.Services) == 0 {
-		return nil, errors.New("no service selected: the files have none, or each needs a --profile")
+		return nil, ErrNoService
 	}
 	return selected.ServiceNames(), nil
 }

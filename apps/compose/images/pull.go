@@ -26,6 +26,7 @@ type PullOptions struct {
 // Pull gets the images that the registries have now for the named services, or for all. The next `up` runs them.
 func (c *Catalog) Pull(ctx context.Context, services []string, o PullOptions) error {
 	var pulls []group
+	var failures []error
 	for _, g := range c.groups(services) {
 		policy, _, err := Policy{}.of(g)
 		_, present := c.Choices[g.key()]
@@ -39,6 +40,9 @@ func (c *Catalog) Pull(ctx context.Context, services []string, o PullOptions) er
 			c.say("%s Skipped No image to be pulled", g)
 		case g.source != nil && (o.IgnoreBuildable || !g.hasRegistry() || policy == types.PullPolicyBuild):
 			c.say("Image %s Skipped Image can be built", g.written())
+		case !g.hasRegistry() && !present && !o.IgnoreFailures && policy != types.PullPolicyNever:
+			failures = append(failures, fmt.Errorf("service %s: no peer has the image %s, and it has no registry: "+
+				"load it with `rookery image load FILE`", g, g.name()))
 		case !g.hasRegistry():
 			c.say("Image %s Skipped Image has no registry", g.written())
 		case policy == types.PullPolicyNever && o.Policy == "":
@@ -49,7 +53,6 @@ func (c *Catalog) Pull(ctx context.Context, services []string, o PullOptions) er
 			pulls = append(pulls, g)
 		}
 	}
-	var failures []error
 	for i, err := range c.pullAll(ctx, pulls) {
 		switch g := pulls[i]; {
 		case err == nil:

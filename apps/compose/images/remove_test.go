@@ -58,6 +58,19 @@ func TestPullHeedsThePolicy(t *testing.T) {
 	}
 }
 
+func TestPullFailsForAMissingImageWithoutARegistry(t *testing.T) {
+	var s types.ServiceConfig
+	s.Image = strings.Repeat("0f", 32)
+	c, _ := catalogWith(t, s, facts.Image{ID: "id"})
+	clear(c.Choices)
+	if err := c.Pull(t.Context(), nil, PullOptions{}); err == nil || !strings.Contains(err.Error(), "rookery image load") {
+		t.Errorf("pull returned %v", err)
+	}
+	if err := c.Pull(t.Context(), nil, PullOptions{IgnoreFailures: true}); err != nil {
+		t.Errorf("pull --ignore-pull-failures returned %v", err)
+	}
+}
+
 func TestOnlyImagesThatNobodyMissesAreRemoved(t *testing.T) {
 	for _, tt := range []struct {
 		image              string

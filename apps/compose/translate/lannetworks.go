@@ -120,7 +120,7 @@ func (t *translation) checkLANOptions(path string, config types.NetworkConfig) {
 	}
 }
 
-// poolOf reads an entry of ipam.config. As in Docker, the gateway is the subnet's first address unless it is named.
+// poolOf reads an entry of ipam.config.
 func (t *translation) poolOf(path string, entry *types.IPAMPool) (p pool, valid bool) {
 	var err error
 	if p.subnet, err = netip.ParsePrefix(entry.Subnet); err != nil {
@@ -131,7 +131,7 @@ func (t *translation) poolOf(path string, entry *types.IPAMPool) (p pool, valid 
 		t.refuse(path, "%s cannot be the subnet of a LAN: write the one of its router, such as 192.168.1.0/24 or fd00::/64", p.subnet)
 		return p, false
 	}
-	p.within, p.gateway = p.subnet, p.subnet.Addr().Next()
+	p.within = p.subnet
 	if entry.IPRange != "" {
 		if p.within, err = netip.ParsePrefix(entry.IPRange); err != nil ||
 			!p.subnet.Contains(p.within.Addr()) || p.within.Bits() < p.subnet.Bits() {
@@ -145,6 +145,9 @@ func (t *translation) poolOf(path string, entry *types.IPAMPool) (p pool, valid 
 			t.refuse(path, "gateway %q is not an address in the subnet %s", entry.Gateway, p.subnet)
 			return p, false
 		}
+	} else {
+		p.gateway = t.knownGateway(p.subnet)
+		p.reserved = append(p.reserved, p.subnet.Addr().Next()) // routers often have it
 	}
 	for _, text := range entry.AuxiliaryAddresses {
 		if addr, err := netip.ParseAddr(text); err == nil { // no service could get another
@@ -152,6 +155,24 @@ func (t *translation) poolOf(path string, entry *types.IPAMPool) (p pool, valid 
 		}
 	}
 	return p, true
+}
+
+// knownGateway returns the gateway that a peer uses in a subnet, or else the one that a running service of the project
+// uses there. It returns the zero value if there is neither. As in Docker, no address is guessed.
+func (t *translation) knownGateway(subnet netip.Prefix) netip.Addr {
+	var known []netip.Addr
+	for _, peer := range slices.Sorted(maps.Keys(t.site.Nodes)) {
+		all, _ := podoptions.LANDevicesOf(t.site.Nodes[peer])
+		for _, device := range all.Devices {
+			known = append(known, device.Gateways...)
+		}
+	}
+	for _, p := range t.pods {
+		for _, lan := range t.site.LANs[t.plan.Namespace+"/"+p.name] {
+			known = append(known, lan.Gateways...)
+		}
+	}
+	return poolAt(subnet, known).gateway
 }
 
 // externalLAN tells an external network by the service's fixed address, since the files do not have its driver: it is

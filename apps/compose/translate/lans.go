@@ -89,6 +89,8 @@ func (t *translation) attachLAN(s *service, key, device string, routes bool) {
 			given := compose.LANAddress{Service: s.Name, Network: t.dockerNetworkName(key), Address: addr}
 			if from.gateway.IsValid() && !t.project.Networks[key].Internal {
 				given.Gateway, lan.Gateways, lan.NoDefaultRoute = from.gateway, append(lan.Gateways, from.gateway), !routes
+			} else if is4 && routes && isLAN(t.project.Networks[key]) {
+				t.warn(path, "has no route out of %s, because no peer knows its router: set gateway in the network's ipam", from.subnet)
 			}
 			t.plan.OnLAN = append(t.plan.OnLAN, given)
 		}

@@ -50,17 +50,17 @@ func withLAN(service, network string) string {
 func TestInterfacesOnLANs(t *testing.T) {
 	edited := func(old, with string) string { return strings.Replace(homeLAN, old, with, 1) }
 	for _, tt := range []struct{ service, network, want string }{
-		{atHome, homeLAN, `{"interface":"eth0","addresses":["192.168.1.53/24"],"gateways":["192.168.1.1"]}`},
+		{atHome, homeLAN, `{"interface":"eth0","addresses":["192.168.1.53/24"],"gateways":["192.168.1.254"]}`},
 		{atHome + ", mac_address: '02:42:00:00:00:01'", edited("macvlan", "ipvlan, internal: true"),
 			`{"interface":"eth0","addresses":["192.168.1.53/24"],"mac":"02:42:00:00:00:01","ipvlan":true}`},
 		{"networks: [n]", homeLAN, `"addresses":["192.168.1.6/24"]`},
 		{"networks: [n]", edited("/24", "/24, ip_range: 192.168.1.192/27, aux_addresses: {shim: 192.168.1.192}"), `["192.168.1.193/24"]`},
 		{"networks: [n]", edited("/24", "/24, ip_range: 192.168.1.128/27"), `["192.168.1.129/24"]`},
-		{"networks: [n, default]", homeLAN, `{"interface":"eth1","addresses":["192.168.1.6/24"],"gateways":["192.168.1.1"],"noDefaultRoute":true}`},
-		{"networks: [n, web]", homeLAN, `{"interface":"eth0","addresses":["192.168.1.6/24"],"gateways":["192.168.1.1"]}`},
-		{"networks: {default: , n: {gw_priority: 1, interface_name: lan0}}", homeLAN, `"lan0","addresses":["192.168.1.6/24"],"gateways":["192.168.1.1"]}`},
+		{"networks: [n, default]", homeLAN, `{"interface":"eth1","addresses":["192.168.1.6/24"],"gateways":["192.168.1.254"],"noDefaultRoute":true}`},
+		{"networks: [n, web]", homeLAN, `{"interface":"eth0","addresses":["192.168.1.6/24"],"gateways":["192.168.1.254"]}`},
+		{"networks: {default: , n: {gw_priority: 1, interface_name: lan0}}", homeLAN, `"lan0","addresses":["192.168.1.6/24"],"gateways":["192.168.1.254"]}`},
 		{"networks: {n: {ipv6_address: 'fd00::53'}}", edited("/24}", "/24}, {subnet: 'fd00::/64', gateway: 'fe80::1'}"),
-			`["192.168.1.6/24","fd00::53/64"],"gateways":["192.168.1.1","fe80::1"]`},
+			`["192.168.1.6/24","fd00::53/64"],"gateways":["192.168.1.254","fe80::1"]`},
 		{atHome, edited("/24}]}", "/24}, {subnet: 'fd00::/64'}]}, enable_ipv6: true"), `["192.168.1.53/24","fd00::a52:0/64"]`},
 		{atHome, edited("eth0", "eth0.20"), `"parent":"eth0.20"`},
 		{atHome, "{external: true}", `{"interface":"eth0","addresses":["192.168.1.53/24"],"gateways":["192.168.1.254"]}`},
@@ -89,7 +89,8 @@ func TestFindingsOfLANs(t *testing.T) {
 		path, text       string
 	}{
 		{atHome + ", ports: ['53:53']", homeLAN, compose.Note, "services.a.ports", "no effect"},
-		{at("192.168.1.1"), homeLAN, compose.Refusal, path, "gateway"},
+		{at("192.168.1.254"), homeLAN, compose.Refusal, path, "gateway"},
+		{"networks: [n]", edited("192.168.1.0", "10.9.0.0"), compose.Warning, path, "no route out of 10.9.0.0/24"},
 		{at("192.168.1.3"), homeLAN, compose.Refusal, path, "the peer b"},
 		{at("192.168.1.5"), homeLAN, compose.Refusal, path, "other/tv"},
 		{at("192.168.1.128"), homeLAN, compose.Refusal, path, "02:42:c0:a8:01:80"},
@@ -126,6 +127,7 @@ func TestWhereALANCannotBeHad(t *testing.T) {
 func TestAServiceKeepsItsAddressAndItsLAN(t *testing.T) {
 	site := siteOnLAN()
 	site.LANs["app/b"] = []podoptions.LAN{lanAt("10.30.0.2/24", "eth1")}
+	site.LANs["app/b"][0].Gateways = []netip.Addr{netip.MustParseAddr("10.30.0.1")}
 	o := translatedAt(t, site, `
 services: {a: {image: a, networks: [n]}, b: {image: b, networks: [n]}, c: {image: c, networks: {n: {ipv4_address: 10.30.0.3}}}}
 networks: {n: {driver: macvlan, driver_opts: {parent: eth1}, ipam: {config: [{subnet: 10.30.0.0/24}]}}}`)

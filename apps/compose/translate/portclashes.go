@@ -47,13 +47,17 @@ func (t *translation) checkAddress(m mapping) bool {
 	return true
 }
 
-// checkProject refuses a mapping whose port one of the others has.
+// checkProject refuses a mapping for each service among the others that has its port.
 func (t *translation) checkProject(m mapping, others []mapping) {
+	refused := map[*service]bool{}
 	for _, other := range others {
-		if both, clash := m.host.Overlap(other.host); clash {
-			t.refuse(m.service.key("ports"), "%s is also published by the service %s, and a port leads to one place "+
-				"on all peers: %s", both, other.service.Name, m.cure())
-			return
+		if both, clash := m.host.Overlap(other.host); clash && !refused[other.service] {
+			refused[other.service] = true
+			t.plan.Findings = append(t.plan.Findings, compose.Finding{
+				Severity: compose.Refusal, Path: m.service.key("ports"), Against: other.service.Name,
+				Message: fmt.Sprintf("%s is also published by the service %s, and a port leads to one place on all peers: "+
+					"%s; or take one of the two services down", both, other.service.Name, m.cure()),
+			})
 		}
 	}
 }

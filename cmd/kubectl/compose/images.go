@@ -3,6 +3,7 @@ package compose
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 	"github.com/rundigitalplatform/rookery/apps/compose/images"
 	"github.com/rundigitalplatform/rookery/apps/compose/survey"
@@ -119,7 +121,10 @@ func (s *session) withImages(ctx context.Context, named []string, dependencies b
 		return err
 	}
 	services, err := deploy.Selection(model, named, !dependencies)
-	if err != nil {
+	if errors.Is(err, deploy.ErrNoService) { // as in Docker Compose, there is nothing to do
+		s.report().Finding(compose.Finding{Severity: compose.Warning, Message: err.Error()})
+		return nil
+	} else if err != nil {
 		return err
 	}
 	if s.dryRun {
