@@ -28,6 +28,7 @@ func consoleRoutes(p *Peer, own *adminapi.Server, off switchoff.Site) http.Handl
 	// Compose projects.
 	mux.Handle(dockerwire.Prefix, p.docker)
 	newErrands(p, as).Register(mux)
+	consoleapi.RegisterServices(mux, as)
 	consoleapi.Stopped{Allowed: as.Allowed, Nodes: p.api.Informers().Core().V1().Nodes().Lister(), Do: p.remote.Do}.Register(mux)
 
 	// Volumes and backups.

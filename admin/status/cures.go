@@ -89,6 +89,9 @@ func failedJobCure(job *batchv1.Job) adminwire.Cure {
 	return adminwire.Cure{Action: adminwire.CureDelete, Label: "Delete the Job"}
 }
 
+// startCure is the cure of a Compose service that has ended. The container keeps its files.
+func startCure() adminwire.Cure { return adminwire.Cure{Action: adminwire.CureStart, Label: "Start again"} }
+
 func runNow() adminwire.Cure { return adminwire.Cure{Action: adminwire.CureRun, Label: "Run now"} }
 
 // sourceCure is one of the actions that ask something of a Source.

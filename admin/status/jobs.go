@@ -47,7 +47,7 @@ func (c comparison) job(job *batchv1.Job) (adminwire.Problem, bool) {
 			Cure: failedJobCure(job),
 		}
 		if s := c.composed[owner{"Job", job.Namespace, job.Name}]; s.exists() {
-			p.What = reasoned("has failed", cmp.Or(c.lastFailure(job), end.Message))
+			p.What, p.Cure = reasoned("has failed", cmp.Or(c.lastFailure(job), end.Message)), startCure()
 			p.Do = "read its log: " + s.command("logs") + "; `rookery compose up -d` in the project's directory runs it again"
 		}
 		return p, end.Type == batchv1.JobFailed

@@ -79,13 +79,13 @@ func (c comparison) stuck(pods []*corev1.Pod) (adminwire.Problem, bool) {
 					c.claimCalled(pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name), volume.Home(pv))}
 			}
 			p := o.problem("pod "+pod.Name+": ", pod)
-			label := "Replace the pod"
+			cure := adminwire.Cure{Action: adminwire.CureDelete, Label: "Replace the pod", Object: objectOf("Pod", pod)}
 			if s := c.serviceOf(pod); s.exists() {
-				p, label = s.problem(o, pod), "Recreate the container"
+				p, cure = s.problem(o, pod), startCure()
 			}
 			p.What = c.aliases().Quoted(pod.Namespace, p.What)
-			if p.Patience = patience; o.reason == health.Exited { // its workload makes another
-				p.Cure = adminwire.Cure{Action: adminwire.CureDelete, Label: label, Object: objectOf("Pod", pod)}
+			if p.Patience = patience; o.reason == health.Exited {
+				p.Cure = cure
 			}
 			return p, true
 		}

@@ -18,6 +18,7 @@ const (
 	CureUndoData  Action = "undo-with-data" // the same, with its volumes
 	CureRetry     Action = "retry"          // Deployment: the version that was taken back
 	CureRun       Action = "run"            // CronJob
+	CureStart     Action = "start"          // Deployment, DaemonSet or Job of a Compose service
 	CureDelete    Action = "delete"         // Pod, Job, Checkpoint
 	CureGrow      Action = "grow"           // PersistentVolumeClaim
 	CurePromote   Action = "promote"        // PersistentVolumeClaim: it goes on from a copy

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
+	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/api/replica/keptlayers"
 )
 
@@ -147,6 +148,14 @@ func (c Container) Runs() bool { return c.State == Running && !c.Unreachable }
 
 // Active reports whether the container has processes, may have some, or is about to have them again.
 func (c Container) Active() bool { return c.Up() || c.State == Restarting || c.Unreachable }
+
+// Halted reports whether a user has stopped or paused the container, or has only created it.
+func (c Container) Halted() bool {
+	if c.Pod != nil {
+		return c.Order.Halts()
+	}
+	return c.Workload.Stopped || replica.Wanted(c.Workload, c.Spec.Name, c.Number).Halts()
+}
 
 // PodName is "" while the container has no pod.
 func (c Container) PodName() string {

@@ -37,7 +37,7 @@ func Become(pod *v1.Pod, workload metav1.Object, number int) error {
 		pod.Annotations[LineageAnnotation] = string(ownerOf(pod)) + renewal
 	}
 	for _, c := range pod.Spec.Containers {
-		if verb := podoptions.Verb(workload.GetLabels()[HaltedLabel(c.Name, number)]); verb.Halts() {
+		if verb := Wanted(workload, c.Name, number); verb.Halts() {
 			pod.Annotations[podoptions.OrderPrefix+c.Name] = podoptions.Order{ID: "inherited", Verb: verb}.String()
 		}
 	}

@@ -20,9 +20,14 @@ func HaltedLabel(container string, number int) string {
 	return container + HaltedDomain + strconv.Itoa(number)
 }
 
+// Wanted returns the value of a [HaltedLabel], or "" if the workload does not have that label.
+func Wanted(workload metav1.Object, container string, number int) podoptions.Verb {
+	return podoptions.Verb(workload.GetLabels()[HaltedLabel(container, number)])
+}
+
 // Due returns the verb of the order that a container of a numbered pod lacks to agree with its [HaltedLabel], or "".
 func Due(pod *v1.Pod, workload metav1.Object, container string) podoptions.Verb {
-	wanted := podoptions.Verb(workload.GetLabels()[HaltedLabel(container, Number(pod))])
+	wanted := Wanted(workload, container, Number(pod))
 	switch last := podoptions.OrderOf(pod, container).Verb; {
 	case wanted.LeavesAs(last):
 		return ""

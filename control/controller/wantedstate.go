@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/api/health"
+	workloadhealth "github.com/rundigitalplatform/rookery/api/health"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/api/workloads"
@@ -95,7 +95,7 @@ func (r *orderRepairer) missingOrders(pod *corev1.Pod) (all []missingOrder) {
 			continue
 		}
 		sets, _ := r.Apps().V1().ReplicaSets().Lister().ReplicaSets(pod.Namespace).List(labels.Everything()) // a cache cannot fail
-		if own, current := health.WorkloadOf(workload).Owns(pod, sets); current || own && verb.Halts() {
+		if own, current := workloadhealth.WorkloadOf(workload).Owns(pod, sets); current || own && verb.Halts() {
 			all = append(all, missingOrder{pod.UID, c.Name, verb, podoptions.OrderOf(pod, c.Name).ID})
 		}
 	}

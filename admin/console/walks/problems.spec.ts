@@ -74,7 +74,7 @@ asEachRole(() => {
     const problem = problemOf(user, `Deployment ${namespace}/db`).filter({ hasText: "code 1" });
     await problem.getByRole("button", { name: "Undo the update" }).click(found);
     const dialog = user.getByRole("dialog"), confirm = dialog.getByRole("button", { name: "Undo with data" });
-    await expect(dialog).toContainText("Deployment db goes back to revision 1");
+    await expect(dialog).toContainText("db goes back to revision 1");
     await dialog.getByText(/^What changes/).click();
     await expect(dialog).toContainText("echo ruined");
     await dialog.getByLabel("Take the data back too").check();

@@ -36,7 +36,7 @@ asEachRole((role) => {
     await expect(button(user, "site.conf")).toBeVisible();
     if (role === "admin") await accessible(user);
     await button(user, "Review").click();
-    await expect(user.getByRole("region", { name: "In the cluster" })).toContainText("cache Deployment New");
+    await expect(user.getByRole("region", { name: "In the cluster" })).toContainText("cache service New");
     expect(await deployments(namespace)).toEqual([]);
     await button(user, "Deploy").click();
     await expect(user.getByText(`The project ${namespace} is up.`)).toBeVisible({ timeout: 60_000 });

@@ -34,21 +34,38 @@ type NotStartedError struct{ error }
 
 func (e *NotStartedError) Unwrap() error { return e.error }
 
-// Preview returns what [Project.Apply] would write and delete. The client has to have DryRun set.
-func (p *Project) Preview(ctx context.Context, e Edit) ([]Difference, error) {
+// Effects are what an edit would do.
+type Effects struct {
+	// Differences are the objects that would be written or deleted.
+	Differences []Difference
+	// Starts are the services that are stopped or have ended, and would run. Recreates are the services whose containers
+	// would be replaced, and so lose the files outside their volumes.
+	Starts, Recreates []string
+}
+
+// Preview returns what [Project.Apply] would do. The client has to have DryRun set.
+func (p *Project) Preview(ctx context.Context, e Edit) (effects Effects, _ error) {
 	u, err := p.rehearseEdit(ctx, e, true)
 	if err == nil {
 		err = u.settle()
 	}
 	if err != nil {
-		return nil, err
+		return effects, err
 	}
 	u.tellNotes()
-	all := u.differences(ctx)
+	effects.Differences = u.differences(ctx)
 	for _, o := range filter(u.unplanned(), func(o *object) bool { return !isContent(o) }) { // content stays for an undo
-		all = append(all, Difference{Before: o})
+		effects.Differences = append(effects.Differences, Difference{Before: o})
 	}
-	return all, nil
+	for _, c := range filter(u.changes, func(c *change) bool { return c.running != nil }) {
+		if c.newPods && !c.runsAgain {
+			effects.Recreates = append(effects.Recreates, c.running.serviceNames()...)
+		}
+		if c.newPods || c.running.Kind != kindJob {
+			effects.Starts = append(effects.Starts, c.running.resting(u.services)...)
+		}
+	}
+	return effects, nil
 }
 
 // Apply is [Project.Up] with --remove-orphans that stores the files. It fails with [ErrEditedMeanwhile], a

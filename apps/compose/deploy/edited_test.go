@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/api/compose"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/apps/compose/projectdir"
 )
 
@@ -66,8 +68,8 @@ func TestAnEditIsPreviewedAppliedAndStored(t *testing.T) {
 	u.client.DryRun = true
 	var gone []string
 	u.must(u.do(func(ctx context.Context, p *Project) error {
-		all, err := p.Preview(ctx, Edit{Model: u.model(oneService), Base: filesOf(twoServices).Version()})
-		for _, d := range filter(all, func(d Difference) bool { return d.After == nil }) {
+		effects, err := p.Preview(ctx, Edit{Model: u.model(oneService), Base: filesOf(twoServices).Version()})
+		for _, d := range filter(effects.Differences, func(d Difference) bool { return d.After == nil }) {
 			gone = append(gone, keyOf(d.Before).String())
 		}
 		return err
@@ -150,4 +152,43 @@ func TestUpStoresItsFilesOrDeletesOutdatedOnes(t *testing.T) {
 	if u.stored() != nil {
 		t.Errorf("outdated files stay: %q", u.stored())
 	}
+}
+
+func TestWhatWouldStartIsKnownBeforehand(t *testing.T) {
+	t.Parallel()
+	const files = `services:
+  db: {image: a}
+  web: {image: a, depends_on: {db: {condition: service_started, restart: true}}}
+  cache: {image: %s}`
+	u, before := newEditor(t, "would-start"), fmt.Sprintf(files, "a")
+	u.must(u.edit("", before))
+	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Stop(ctx, []string{"db", "web"}, nil) }))
+	u.client.DryRun = true
+	for _, c := range []struct {
+		verb  podoptions.Verb
+		named []string
+		want  string
+	}{
+		{"start", []string{"web"}, "[db web]"},
+		{"start", []string{"db"}, "[db]"},
+		{"restart", []string{"db"}, "[db web]"},
+		{"restart", []string{"cache"}, "[]"},
+		{"restart", nil, "[db web]"},
+		{"stop", nil, "[]"},
+	} {
+		u.must(u.do(func(ctx context.Context, p *Project) error {
+			got, err := p.WouldStart(ctx, Scope{Named: c.named}, c.verb)
+			if fmt.Sprint(got) != c.want {
+				t.Errorf("%s %v would start %v, want %s", c.verb, c.named, got, c.want)
+			}
+			return err
+		}))
+	}
+	u.must(u.do(func(ctx context.Context, p *Project) error {
+		effects, err := p.Preview(ctx, Edit{Model: u.model(fmt.Sprintf(files, "b")), Base: filesOf(before).Version()})
+		if got := fmt.Sprint(effects.Starts, effects.Recreates); got != "[db web] [cache]" {
+			t.Errorf("the edit would start and recreate %s", got)
+		}
+		return err
+	}))
 }

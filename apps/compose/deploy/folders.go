@@ -63,7 +63,8 @@ func (u *upgrade) decideFolders(ctx context.Context) error {
 	} else if u.client.Unattended == nil && u.options.Folders != compose.RemoteFolders {
 		err = u.refuseUnsent(ctx)
 	}
-	if err == nil && !here && len(site.Folders.Sources) > 0 {
+	// An edit in the console has no directory whose folders the user could mean.
+	if err == nil && !here && len(site.Folders.Sources) > 0 && u.edited == nil {
 		u.warn("volumes", "the services use the project's folders and mounted files on %s, not those beside these Compose "+
 			"files. To have them on another peer, run `up --folders=live` there as root", site.Folders.Peer)
 	}

@@ -20,10 +20,8 @@ func (p *Project) Restart(ctx context.Context, scope Scope, alone bool, grace *i
 	if err != nil {
 		return err
 	}
-	for _, u := range s.units(nil, false) { // each comes after those that it depends on
-		if !alone && !slices.ContainsFunc(chosen, u.is) && slices.ContainsFunc(chosen, u.restartsWith) {
-			chosen = append(chosen, u)
-		}
+	if !alone {
+		chosen = s.withRestarted(chosen)
 	}
 	r := &restarter{orders: p.orders(podoptions.VerbRestart, dockerwire.OrderRequest{Timeout: grace}), left: p.withCompanions(s, chosen)}
 	if r.all = r.left; len(r.all) == 0 {

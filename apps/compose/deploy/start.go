@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -27,14 +26,11 @@ func (p *Project) Start(ctx context.Context, scope Scope, wait Wait) error {
 	if err != nil {
 		return err
 	}
-	services := servicesOf(chosen)
+	services := s.withDependencies(chosen)
 	for _, service := range scope.Enabled {
 		if len(scope.Named) == 0 && s.running(service) == nil {
 			p.warn(servicePath(service), "has no container to start: `rookery compose up -d %s` makes one", service)
 		}
-	}
-	for _, u := range chosen {
-		services = slices.AppendSeq(services, maps.Keys(s.needs(u)))
 	}
 	workloads := inOrder(s.selected(services))
 	homes, err := p.beforeStarting(ctx, s, workloads)
@@ -56,6 +52,26 @@ func (p *Project) Start(ctx context.Context, scope Scope, wait Wait) error {
 	t := p.starter(s, started, wait)
 	t.services = services
 	return t.run(ctx)
+}
+
+// WouldStart returns the services that are stopped or have ended, and that [Project.Start] or [Project.Restart] would
+// start for a scope. For any other verb it returns none.
+func (p *Project) WouldStart(ctx context.Context, scope Scope, verb podoptions.Verb) (names []string, _ error) {
+	s, chosen, err := p.existing(ctx, scope)
+	if err != nil {
+		return nil, err
+	}
+	var services []string
+	switch verb {
+	case podoptions.VerbStart:
+		services = s.withDependencies(chosen)
+	case podoptions.VerbRestart:
+		services = servicesOf(s.withRestarted(chosen))
+	}
+	for _, w := range inOrder(s.workloads) {
+		names = append(names, w.resting(services)...)
+	}
+	return names, nil
 }
 
 // existing returns the units of a scope. It is an error if the project has none, or a named service.

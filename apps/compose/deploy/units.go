@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/rundigitalplatform/rookery/api/container"
@@ -51,6 +52,25 @@ func (s *snapshot) needs(u unit) map[string]bool {
 		}
 	}
 	return needed
+}
+
+// withDependencies returns the services of some units, and all services that they depend on.
+func (s *snapshot) withDependencies(units []unit) []string {
+	services := servicesOf(units)
+	for _, u := range units {
+		services = slices.AppendSeq(services, maps.Keys(s.needs(u)))
+	}
+	return services
+}
+
+// withRestarted adds the units that depend on one of the units with `restart: true`, directly or not.
+func (s *snapshot) withRestarted(units []unit) []unit {
+	for _, u := range s.units(nil, false) { // each comes after those that it depends on
+		if !slices.ContainsFunc(units, u.is) && slices.ContainsFunc(units, u.restartsWith) {
+			units = append(units, u)
+		}
+	}
+	return units
 }
 
 // companions returns the units that run in the network of a unit, without the one that owns it.

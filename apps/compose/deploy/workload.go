@@ -40,6 +40,16 @@ func (w *workload) serviceNames() (names []string) {
 	return names
 }
 
+// resting returns those of some services that have a container in the workload which runs only when a user starts it.
+func (w *workload) resting(services []string) (names []string) {
+	for _, s := range w.ByService() {
+		if slices.Contains(services, s.Name) && s.Rests() {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // currentOf returns the current containers of one service.
 func (w *workload) currentOf(service string) []container.Container {
 	return filter(w.CurrentContainers(), func(c container.Container) bool { return c.Service == service })

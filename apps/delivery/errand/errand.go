@@ -26,22 +26,33 @@ const (
 	Restart = "restart"
 )
 
-// Errand has either Source, or Verb and Project.
+// Errand has either Source, or a Verb with its Project or Order.
 type Errand struct {
 	Namespace string
 	Verb      string
 	Project   Project
+	Order     Order
 	Source    *Source
 }
 
 // ReadOnly tells whether the errand changes nothing.
-func (e Errand) ReadOnly() bool { return e.Verb == Preview || e.Source != nil && e.Source.DryRun }
+func (e Errand) ReadOnly() bool {
+	return e.Verb == Preview || e.Order.DryRun || e.Source != nil && e.Source.DryRun
+}
 
 // Project is the body of a request about a Compose project. Only Preview and Up have one.
 type Project struct {
 	compose.Files
 	// Base is the version of the stored files that were edited; empty for a project that has none.
 	Base string `json:"base,omitempty"`
+}
+
+// Order is the body of a request for Start, Stop or Restart.
+type Order struct {
+	// Services are the services to act on. Without any, the verb is for the whole project.
+	Services []string `json:"services,omitempty"`
+	// DryRun changes nothing, and answers [Outcome.Starts].
+	DryRun bool `json:"dryRun,omitempty"`
 }
 
 // Source is the body of a request for what `rookery sync add` does.
@@ -93,6 +104,10 @@ type Outcome struct {
 	Findings []Finding `json:"findings,omitempty"`
 	// Changes are those of a Preview or an Update.
 	Changes []Change `json:"changes,omitempty"`
+	// Starts are the services that do not run, and that a Preview or the dry run of an Order would start. Recreates are
+	// the services whose containers a Preview would replace.
+	Starts    []string `json:"starts,omitempty"`
+	Recreates []string `json:"recreates,omitempty"`
 	// Pulls is what `rookery compose pull` prints, for an Update.
 	Pulls string `json:"pulls,omitempty"`
 	// NotStarted says why a container of a project that was applied has not started.

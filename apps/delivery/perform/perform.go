@@ -41,7 +41,7 @@ func do(ctx context.Context, config *rest.Config, e errand.Errand, dir string) (
 	if e.Source != nil {
 		outcome, err = addSource(ctx, config, e.Namespace, *e.Source)
 	} else {
-		outcome, err = (&project{config: config, namespace: e.Namespace, dir: dir}).do(ctx, e.Verb, e.Project)
+		outcome, err = (&project{config: config, namespace: e.Namespace, dir: dir}).do(ctx, e)
 	}
 	if err != nil {
 		return errand.Outcome{Error: withoutDir(err.Error(), dir), Status: statusOf(err)}

@@ -19,6 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/compose/facts"
 	"github.com/rundigitalplatform/rookery/api/delivery"
+	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/workloads"
 	"github.com/rundigitalplatform/rookery/apps/compose/deploy"
 	"github.com/rundigitalplatform/rookery/apps/delivery/client"
@@ -37,23 +38,24 @@ type project struct {
 	directory      string // stays in the record, if it is set
 }
 
-func (p *project) do(ctx context.Context, verb string, request errand.Project) (outcome errand.Outcome, err error) {
+func (p *project) do(ctx context.Context, e errand.Errand) (outcome errand.Outcome, err error) {
 	record, err := p.record(ctx)
-	if err == nil && verb != errand.Restart {
+	if err == nil && e.Verb != errand.Restart {
 		err = p.checkSource(ctx, record)
 	}
 	if err != nil {
 		return outcome, err
 	}
-	if verb == errand.Update || request.Base != "" && record.Labels[workloads.SourceLabel] == "" {
+	if e.Verb == errand.Update || e.Project.Base != "" && record.Labels[workloads.SourceLabel] == "" {
 		p.directory = record.Data["directory"] // the files are still those of that directory
 	}
-	if name := record.Data["project"]; verb == errand.Preview || verb == errand.Up {
-		outcome.Changes, err = p.edit(ctx, name, request, verb == errand.Preview)
-	} else if verb == errand.Update {
+	switch name := record.Data["project"]; e.Verb {
+	case errand.Preview, errand.Up:
+		outcome, err = p.edit(ctx, name, e.Project, e.Verb == errand.Preview)
+	case errand.Update:
 		outcome, err = p.update(ctx, name)
-	} else {
-		err = p.act(ctx, name, verb)
+	default:
+		outcome.Starts, err = p.act(ctx, name, e.Verb, e.Order)
 	}
 	if refused, is := errors.AsType[*deploy.RefusedError](err); is {
 		for _, f := range refused.Findings {
@@ -113,21 +115,21 @@ func (p *project) open(ctx context.Context, name string, dryRun bool) (*deploy.P
 	}}.Open(ctx, name)
 }
 
-func (p *project) edit(ctx context.Context, name string, request errand.Project, dryRun bool) ([]errand.Change, error) {
+func (p *project) edit(ctx context.Context, name string, request errand.Project, dryRun bool) (none errand.Outcome, _ error) {
 	model, err := p.load(ctx, name, request.Files)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	opened, err := p.open(ctx, model.Name, dryRun)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	edit := deploy.Edit{Model: model, Files: request.Files, Base: request.Base}
 	if !dryRun {
-		return nil, opened.Apply(ctx, edit, deploy.Wait{Timeout: startTime})
+		return none, opened.Apply(ctx, edit, deploy.Wait{Timeout: startTime})
 	}
-	differences, err := opened.Preview(ctx, edit)
-	return changesOf(differences), err
+	effects, err := opened.Preview(ctx, edit)
+	return errand.Outcome{Changes: changesOf(effects.Differences), Starts: effects.Starts, Recreates: effects.Recreates}, err
 }
 
 // update pulls the images of the stored files, and applies those.
@@ -160,24 +162,42 @@ func (p *project) openRecorded(ctx context.Context, name string) (*deploy.Projec
 	return opened, err
 }
 
-func (p *project) act(ctx context.Context, name, verb string) error {
+// act carries out a verb that needs no files. A dry run returns the services that the verb would start.
+func (p *project) act(ctx context.Context, name, verb string, order errand.Order) (starts []string, _ error) {
 	opened, err := p.openRecorded(ctx, name)
+	if err == nil && len(order.Services) > 0 {
+		err = checkServices(ctx, opened, order.Services)
+	}
 	if err != nil {
-		return err
+		return nil, err
+	}
+	scope := deploy.Scope{Named: order.Services}
+	if order.DryRun {
+		return opened.WouldStart(ctx, scope, podoptions.Verb(verb))
 	}
 	switch verb {
 	case errand.Down:
-		return opened.Down(ctx, deploy.DownOptions{})
+		return nil, opened.Down(ctx, deploy.DownOptions{})
 	case errand.Delete:
-		return opened.Delete(ctx)
+		return nil, opened.Delete(ctx)
 	case errand.Start:
-		return opened.Start(ctx, deploy.Scope{}, deploy.Wait{Timeout: startTime})
+		return nil, opened.Start(ctx, scope, deploy.Wait{Timeout: startTime})
 	case errand.Stop:
-		return opened.Stop(ctx, nil, nil)
+		return nil, opened.Stop(ctx, order.Services, nil)
 	case errand.Restart:
-		ctx, cancel := context.WithTimeout(ctx, 5*startTime) // it replaces containers by their update strategy
+		ctx, cancel := context.WithTimeout(ctx, 5*startTime) // services restart one after the other
 		defer cancel()
-		return opened.Restart(ctx, deploy.Scope{}, false, nil)
+		return nil, opened.Restart(ctx, scope, false, nil)
 	}
-	return fmt.Errorf("a Compose project has no verb %q", verb)
+	return nil, fmt.Errorf("a Compose project has no verb %q", verb)
+}
+
+func checkServices(ctx context.Context, p *deploy.Project, names []string) error {
+	existing, err := p.Services(ctx)
+	for _, name := range names {
+		if err == nil && !slices.Contains(existing, name) {
+			err = fmt.Errorf("the project %s has no service %q: choose from %s", p.Name, name, strings.Join(existing, ", "))
+		}
+	}
+	return err
 }

@@ -1,4 +1,4 @@
-// Package consoleapi answers the console's routes for updates, Sources, machines and stopped containers, and shows the
+// Package consoleapi answers the console's routes for updates, Sources, machines and Compose services, and shows the
 // users of a namespace their part of the site's problems. Each route acts with the rights of the user who asks.
 package consoleapi
 

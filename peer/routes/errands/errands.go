@@ -75,6 +75,7 @@ func (rt *Routes) compose(r *http.Request) (none errand.Outcome, _ error) {
 		}
 	case errand.Start, errand.Stop, errand.Restart:
 		right = authorizationv1.ResourceAttributes{Namespace: e.Namespace, Resource: "pods", Subresource: e.Verb, Verb: "create"}
+		body = &e.Order
 	default:
 		return none, reply.Errorf(http.StatusNotFound,
 			"a Compose project has no verb %q: ask for preview, up, update, down, delete, start, stop or restart", e.Verb)

@@ -7,6 +7,8 @@ export interface Manager {
   what: string;
   name: string;
   href?: string;
+  /** The namespace of a Compose project. Its record has the name as the user wrote it. */
+  project?: string;
   /** What becomes of an edit, and where to make it instead. */
   consequence: string;
   /** What becomes of a deletion. */
@@ -47,7 +49,7 @@ export function managerOf(
   }
   const project = labels["compose.rookery.io/project"];
   return project === undefined ? undefined : {
-    what: "the Compose project", name: project, href: url`#/project/${project}/${project}`,
+    what: "the Compose project", name: project, project, href: url`#/project/${project}/${project}`,
     consequence: "The next compose up overwrites a change. Change the Compose file instead.",
     returns: "The next compose up creates it again, and a deleted volume comes back empty. Remove it from the Compose file instead.",
   };

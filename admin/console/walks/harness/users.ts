@@ -2,8 +2,8 @@
 import { expect, type Page } from "@playwright/test";
 import { api, consoleOf } from "./lab";
 
-/** A member has the ClusterRole edit in one namespace, a viewer has view there. */
-export type Role = "admin" | "member" | "viewer";
+/** A member has the ClusterRole edit in one namespace, a viewer has view there, and an operator has its own. */
+export type Role = "admin" | "member" | "viewer" | "operator";
 
 /** What `rookery console` prints. */
 export async function link(host = "h1"): Promise<string> {
@@ -44,5 +44,5 @@ export async function signInByToken(page: Page, bearer: string, host = "h1") {
 
 export async function signIn(page: Page, role: Role, namespace: string) {
   if (role === "admin") await signInByLink(page);
-  else await signInByToken(page, await token(namespace, role === "member" ? "edit" : "view"));
+  else await signInByToken(page, await token(namespace, { member: "edit", viewer: "view", operator: "rookery:operator" }[role]));
 }

@@ -2,6 +2,7 @@
 
 import { failureOf, post, read, url, type Options } from "../../api/client";
 import * as kinds from "../../api/kinds";
+import { projectNames, recordName } from "../../api/projects";
 import { allows } from "../../api/rights";
 import type { User } from "../../api/session";
 import { applications, type Workload } from "../../model/applications";
@@ -13,13 +14,13 @@ const metadataOnly = "application/json;as=PartialObjectMetadataList;g=meta.k8s.i
 
 const snapshots = kinds.kind("snapshot.storage.k8s.io/v1", "VolumeSnapshot", "volumesnapshots");
 
-type List = <T extends kinds.Stored>(kind: kinds.Kind<T>, accept?: string) => Promise<T[]>;
+type List = <T extends kinds.Stored>(kind: kinds.Kind<T>, accept?: string, query?: string) => Promise<T[]>;
 
 /** Each part is shown as soon as it has come, and fails by itself. */
 export function gather(user: User, signal: AbortSignal): Record<string, Promise<Item[]>> {
   const scopesOf = scopes(user);
-  const list: List = async (kind, accept) => {
-    const lists = await Promise.all((await scopesOf(kind)).map((namespace) => listIn(kind, namespace, { accept, signal })));
+  const list: List = async (kind, accept, query = "") => {
+    const lists = await Promise.all((await scopesOf(kind)).map((namespace) => listIn(kind, namespace, query, { accept, signal })));
     return lists.flat();
   };
   const named = async (group: Item["group"], kind: kinds.Kind, words?: string) =>
@@ -40,22 +41,23 @@ export function gather(user: User, signal: AbortSignal): Record<string, Promise<
 }
 
 async function running(list: List): Promise<Item[]> {
-  const [workloads, services, ingresses, routes] = await Promise.all([
+  const [workloads, services, ingresses, routes, records] = await Promise.all([
     Promise.all(Object.values<kinds.Kind<Workload>>(kinds.workloads).map((kind) => list(kind))),
     list(kinds.services), list(kinds.ingresses), list(kinds.httpRoutes),
+    list(kinds.configMaps, undefined, `?fieldSelector=metadata.name=${recordName}`),
   ]);
   const all = applications({ workloads: workloads.flat(), services, ingresses, routes, host: location.hostname });
   return [
-    ...ofApplications(all), ...services.map(ofService),
+    ...ofApplications(all, projectNames(records)), ...services.map(ofService),
     ...ingresses.flatMap((ingress) => ofHosts(ingress, ingress.spec?.rules?.map((rule) => rule.host) ?? [], all)),
     ...routes.flatMap((route) => ofHosts(route, route.spec.hostnames ?? [], all)),
   ];
 }
 
 /** A kind that this cluster does not serve has no objects. */
-async function listIn<T extends kinds.Stored>(kind: kinds.Kind<T>, namespace: string, options: Options): Promise<T[]> {
+async function listIn<T extends kinds.Stored>(kind: kinds.Kind<T>, namespace: string, query: string, options: Options): Promise<T[]> {
   try {
-    const { items } = await read<{ items: T[] | null }>(kinds.pathOf(kind, namespace), options);
+    const { items } = await read<{ items: T[] | null }>(kinds.pathOf(kind, namespace) + query, options);
     return (items ?? []).map((object) => Object.assign(object, { kind: kind.kind }));
   } catch (thrown) {
     if (failureOf(thrown).code === 404) return [];

@@ -2,13 +2,11 @@
 
 import { url } from "../../api/client";
 import type * as kinds from "../../api/kinds";
-import type { Application } from "../../model/applications";
+import { projectOf, type Application } from "../../model/applications";
 import { linkTo } from "../../model/links";
 import { podState } from "../../model/pods";
 import { aliasOf } from "../../model/volumes";
 import type { Item } from "./rank";
-
-const projectLabel = "compose.rookery.io/project";
 
 /** An object that is found by its name and kind. */
 export function ofObject(group: Item["group"], object: kinds.Stored, words = ""): Item {
@@ -22,11 +20,11 @@ export function ofObject(group: Item["group"], object: kinds.Stored, words = "")
 const portsOf = ({ addresses }: Application) => addresses.flatMap(({ text }) => /:(\d+)\b[^:]*$/.exec(text)?.[1] ?? []);
 
 /** The applications, their pods, and the Compose projects that they belong to. */
-export function ofApplications(all: Application[]): Item[] {
+export function ofApplications(all: Application[], projectName: (namespace: string) => string): Item[] {
   const projects = new Map<string, Item>();
-  for (const { object, namespace } of all) {
-    const name = object.metadata.labels?.[projectLabel], href = url`#/project/${namespace}/${name ?? ""}`;
-    if (name) projects.set(href, { group: "Projects", name, namespace, detail: "Compose", href });
+  for (const { namespace } of all.filter(projectOf)) {
+    const name = projectName(namespace);
+    projects.set(namespace, { group: "Projects", name, namespace, detail: "Compose", href: url`#/project/${namespace}/${name}` });
   }
   return [...projects.values(), ...all.flatMap((app): Item[] => [
     { ...ofObject("Applications", app.object, [...app.images, ...portsOf(app)].join(" ")), state: app.state },
@@ -70,6 +68,6 @@ export const subpages: [route: string, name: string, words?: string][] = [
   ["deploy/git", "Deploy from Git", "source repository"],
   ["volumes/points", "Restore points", "checkpoint undo data"],
   ["volumes/snapshots", "Snapshots", "restore"],
-  ["volumes/deleted", "Deleted volumes", "restore kept"],
+  ["volumes/deleted", "Kept data", "restore deleted volumes"],
   ["volumes/backups", "Backups", "restore"],
 ];

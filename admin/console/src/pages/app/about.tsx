@@ -10,7 +10,7 @@ import { withShortDigest } from "../../model/images";
 import { linkTo } from "../../model/links";
 import { AddressLink, Ago, Badge, CopyButton } from "../../ui/marks";
 import { Card, Facts } from "../../ui/page";
-import { configurationOf, type Subject } from "./family";
+import { configurationOf, isService, type Subject } from "./family";
 import { Machine } from "./pods";
 import { linkOf, useAutoscaler, useNames, useVersions, useWays } from "./related";
 import { tabOf } from "./tabs";
@@ -59,7 +59,8 @@ function Links({ objects }: { objects: kinds.Stored[] }) {
 }
 
 export function Details({ app }: { app: Subject }) {
-  const manager = managerOf(app.object.metadata), autoscaler = useAutoscaler(app);
+  const service = isService(app), autoscaler = useAutoscaler(app);
+  const manager = service ? undefined : managerOf(app.object.metadata); // the header of a service names its project
   const network = [...useWays(app), ...app.services];
   const pod = app.object.kind === "Pod" ? app.object : undefined;
   const managed = manager && `${manager.what.replace(/^the /, "")} ${manager.name}`;
@@ -73,14 +74,14 @@ export function Details({ app }: { app: Subject }) {
         ["Updates", strategyOf(app.object)],
         ["Machine", pod?.spec?.nodeName && <Machine name={pod.spec.nodeName} />],
         ["IP address", pod?.status?.podIPs?.map(({ ip }) => ip).join(", ")],
-        ["Network", network.length > 0 ? <Links objects={network} /> : !app.kind.endsWith("Job") && "No Service"],
+        ["Network", !service && (network.length > 0 ? <Links objects={network} /> : !app.kind.endsWith("Job") && "No Service")],
         ["Created", <Ago key="created" time={app.object.metadata.creationTimestamp} />],
       ]} />
     </Card>
   );
 }
 
-export function NewestVersions({ app }: { app: Application }) {
+export function NewestVersions({ app }: { app: Subject }) {
   const versions = useVersions(app).value ?? [];
   if (versions.length === 0) return null;
   return (
@@ -93,7 +94,7 @@ export function NewestVersions({ app }: { app: Application }) {
               <a class="clip" href={tabOf(app, "versions", number)} title={summary}>{summary}</a>
               <span class="soft small"><Ago time={created} /></span>
             </div>
-            {pods.length > 0 && <Badge tone="accent">{count(pods.length, "pod")}</Badge>}
+            {pods.length > 0 && <Badge tone="accent">{count(pods.length, isService(app) ? "container" : "pod")}</Badge>}
           </li>
         ))}
       </ul>

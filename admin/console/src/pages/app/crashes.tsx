@@ -5,7 +5,7 @@ import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { usePoll } from "../../api/poll";
 import { useRights } from "../../api/rights";
-import type { Application } from "../../model/applications";
+import type { Reference } from "../../api/site";
 import { count, moment } from "../../model/format";
 import { Button } from "../../ui/button";
 import { openDialog } from "../../ui/confirm";
@@ -14,7 +14,7 @@ import { Ago } from "../../ui/marks";
 import { Await, Note } from "../../ui/notes";
 import { Card, Facts } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
-import { isPart, type Subject } from "./family";
+import { isPart, isService, type Subject } from "./family";
 import { StateCell } from "./pods";
 
 /** As in package admin/adminapi. */
@@ -33,9 +33,10 @@ interface Crash {
   logError?: string;
 }
 
-function useCrashes({ namespace }: Application, query: Record<string, string>, seconds: number) {
+/** Without a query it asks for nothing. */
+function useCrashes({ namespace = "" }: { namespace?: string }, query: Record<string, string> | undefined, seconds: number) {
   const path = url`/rookery/v1/namespaces/${namespace}/crashes?` + String(new URLSearchParams(query));
-  return usePoll<{ items: Crash[] | null }>(useRights(namespace).may("list", kinds.pods) ? path : null, seconds);
+  return usePoll<{ items: Crash[] | null }>(useRights(namespace).may("list", kinds.pods) && query ? path : null, seconds);
 }
 
 const reasons: Partial<Record<string, string>> = {
@@ -54,7 +55,7 @@ export function Crashes({ app }: { app: Subject }) {
   return (
     <Card title="Recent crashes" flush>
       <Table label="Recent crashes" rows={own.slice(0, 4)} rowKey={({ id }) => id} empty={null} columns={[
-        { title: "Container", cell: ({ container, pod }) => <Name sub={pod}>{container}</Name> },
+        { title: "Container", cell: ({ container, pod }) => <Name sub={!isService(app) && pod}>{container}</Name> },
         { title: "Reason", cell: (c) => <StateCell state={{ text: reasonOf(c), tone: "bad", detail: c.message }} /> },
         { title: "When", numeric: true, cell: ({ time }) => <Ago time={time} /> },
         logs && { title: "", cell: (c) => <Button small icon={ScrollText} onClick={() => show(c)}>Last lines</Button> },
@@ -66,7 +67,23 @@ export function Crashes({ app }: { app: Subject }) {
 // eslint-disable-next-line no-control-regex -- a terminal's colours begin with ESC
 const withoutColours = (text: string) => text.replace(/\u001b\[[\d;]*m/g, "");
 
-function LastLines({ app, crash, close }: { app: Application; crash: Crash; close: () => void }) {
+const shownLines = 6;
+
+/** The last lines of a workload's newest crash, if it has one and the user may read logs. */
+export function LastCrash({ of }: { of: Reference }) {
+  const logs = useRights(of.namespace ?? "").may("get", kinds.pods, { subresource: "log" });
+  const newest = useCrashes(of, logs ? { name: `${of.kind}/${of.name}` } : undefined, 10).value?.items?.[0];
+  const log = useCrashes(of, newest && { name: newest.id, logs: "true" }, 3600).value?.items?.[0]?.log;
+  if (!newest || !log) return null;
+  return (
+    <>
+      <p class="soft small">Its last lines, <Ago time={newest.time} />:</p>
+      <pre class="problem-lines">{withoutColours(log).trimEnd().split("\n").slice(-shownLines).join("\n")}</pre>
+    </>
+  );
+}
+
+function LastLines({ app, crash, close }: { app: Subject; crash: Crash; close: () => void }) {
   const live = useCrashes(app, { name: crash.id, logs: "true" }, 3600);
   const forgotten = { logError: "Its machine no longer has this crash, or does not answer." };
   const lines = ({ log, logError }: Partial<Crash> = forgotten) => {
@@ -77,7 +94,7 @@ function LastLines({ app, crash, close }: { app: Application; crash: Crash; clos
   return (
     <Dialog wide title={`Crash of ${crash.container}`} onClose={close}>
       <Facts facts={[
-        ["Reason", reasonOf(crash)], ["Message", crash.message], ["When", moment(crash.time)], ["Pod", crash.pod],
+        ["Reason", reasonOf(crash)], ["Message", crash.message], ["When", moment(crash.time)], ["Pod", !isService(app) && crash.pod],
         ["Image", crash.image], ["Machine", `${crash.peer}, where it has crashed ${count(crash.count, "time")}`],
       ]} />
       <Await live={live}>{({ items }) => lines(items?.[0])}</Await>

@@ -1,13 +1,16 @@
 // Which objects are part of an application.
 
 import type { HTTPRoute, Ingress, Stored } from "../../api/kinds";
-import { applications, type Application } from "../../model/applications";
+import { applications, projectOf, type Application } from "../../model/applications";
 import { usesOfPod } from "../../model/uses";
 
 /** What a page is about. `owner` is the application that it is part of, for a pod, a run or a ReplicaSet. */
 export interface Subject extends Application {
   owner?: Application;
 }
+
+/** Whether it runs services of a Compose project. The pod of a `compose run` does not. */
+export const isService = (app: Subject) => !!projectOf(app) && !app.owner && ["Deployment", "DaemonSet", "Job"].includes(app.kind);
 
 export const ownedBy = (object: Stored, { metadata }: Stored) =>
   object.metadata.ownerReferences?.some(({ uid }) => uid === metadata.uid) ?? false;

@@ -6,7 +6,6 @@ import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { ManagedNote } from "../../editor/managed";
 import { go } from "../../frame/place";
-import { projectOf, serviceOf } from "../../model/applications";
 import { condition } from "../../model/pods";
 import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen, openDialog } from "../../ui/confirm";
@@ -32,10 +31,10 @@ export function Header({ app }: { app: Subject }) {
   const address = owner ? undefined : app.addresses.find(({ link }) => link);
   const counted = kind !== "CronJob" && kind !== "Pod" && wanted > 0;
   return (
-    <PageHeader title={serviceOf(app)} above={above} actions={!app.object.metadata.deletionTimestamp && <Actions app={app} />}
+    <PageHeader title={app.name} above={above} actions={!app.object.metadata.deletionTimestamp && <Actions app={app} />}
       badges={<Badge tone={state.tone} title={state.detail}>{state.text}</Badge>}>
       <div class="app-line">
-        <span>{projectOf(app) && !owner && kind !== "Pod" ? "Compose service" : kind} in {app.namespace}</span>
+        <span>{kind} in {app.namespace}</span>
         {counted && <span>{ready > wanted ? ready : `${ready} of ${wanted}`} {kind === "Job" ? "done" : "ready"}</span>}
         {address && <AddressLink address={address} />}
       </div>

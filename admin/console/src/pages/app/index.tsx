@@ -12,7 +12,8 @@ import { ButtonLink } from "../../ui/button";
 import { Events } from "../../ui/events";
 import { Await, Empty, Loading } from "../../ui/notes";
 import { Card, PageHeader, Tabs } from "../../ui/page";
-import { find, isPart, type Subject } from "./family";
+import { ServiceHeader } from "../project/service";
+import { find, isPart, isService, type Subject } from "./family";
 import { Header } from "./header";
 import { hasVersions } from "./history";
 import { Overview } from "./overview";
@@ -57,13 +58,19 @@ function Page({ app, rest: [asked, detail] }: { app: Subject; rest: string[] }) 
     may("list", kinds.events) && {
       id: "events", label: "Events", body: <Card flush><Events namespace={app.namespace} about={about} /></Card>,
     },
-    { id: "yaml", label: "YAML", body: <Yaml app={app} /> },
+    !isService(app) && { id: "yaml", label: "YAML", body: <Yaml app={app} /> },
   ].filter((tab) => tab !== false);
   const current = offered.find(({ id }) => id === asked) ?? offered[0];
   const tabs = offered.map(({ id, label }) => ({
     label, current: id === current?.id, href: id === "overview" ? tabOf(app) : tabOf(app, id),
   }));
-  return <><Header app={app} /><Tabs label="Parts of the application" tabs={tabs} />{current?.body}</>;
+  return (
+    <>
+      {isService(app) ? <ServiceHeader app={app} /> : <Header app={app} />}
+      <Tabs label="Parts of the application" tabs={tabs} />
+      {current?.body}
+    </>
+  );
 }
 
 interface MissingProps extends Pick<Application, "namespace" | "kind" | "name"> {

@@ -14,9 +14,10 @@ import { now } from "../../ui/marks";
 import { Await, Note, Prose } from "../../ui/notes";
 import { Card } from "../../ui/page";
 import { ProblemCard } from "../problems/list";
+import { ServiceContainers } from "../project/service";
 import { Addresses, Configuration, Details, NewestVersions } from "./about";
 import { Crashes } from "./crashes";
-import type { Subject } from "./family";
+import { isService, type Subject } from "./family";
 import { Containers, Pods } from "./pods";
 import { useCheckpoints, useConcern } from "./related";
 import { RunTable, Schedule } from "./runs";
@@ -46,7 +47,9 @@ export function Overview({ app }: { app: Subject }) {
           {beside || <Details app={app} />}
         </div>
       )}
-      {object.kind === "Pod" ? <Containers pod={object} /> : !scheduled && <Pods app={app} />}
+      {object.kind === "Pod" ? <Containers pod={object} />
+        : isService(app) ? <ServiceContainers app={app} />
+          : !scheduled && <Pods app={app} />}
       <div class="split">
         <div class="stack">
           {scheduled && <Use app={app} />}
@@ -61,7 +64,7 @@ export function Overview({ app }: { app: Subject }) {
         <div class="stack">
           {(owner ?? beside) && <Details app={app} />}
           <NewestVersions app={app} />
-          <Configuration app={app} />
+          {!isService(app) && <Configuration app={app} />}
         </div>
       </div>
     </>
@@ -91,7 +94,7 @@ function limitOf({ pods }: Application, of: "cpu" | "memory"): number {
   return limits.includes(0) ? 0 : limits.reduce((sum, limit) => sum + limit, 0);
 }
 
-function Use({ app }: { app: Application }) {
+function Use({ app }: { app: Subject }) {
   const [since, setSince] = useState<"1h" | "24h">("24h");
   const young = now.peek() - Date.parse(app.object.metadata.creationTimestamp) < 6 * 3_600_000;
   const step = young || since === "1h" ? "1m" : "5m";
@@ -99,7 +102,7 @@ function Use({ app }: { app: Application }) {
   if (app.kind === "CronJob" && since === "24h" && !live.value?.workloads?.length) return null; // short runs go unmeasured
   const period = <Segments label="Period" value={since} onValue={setSince} options={[["1h", "Hour"], ["24h", "Day"]]} />;
   return (
-    <Card title={app.kind === "Pod" ? "Use" : "Use of all pods"} class="app-use" actions={period}>
+    <Card title={app.kind === "Pod" || isService(app) ? "Use" : "Use of all pods"} class="app-use" actions={period}>
       <Await live={live}>
         {(usage) => {
           const series = usage.workloads?.find(({ kind }) => kind === app.kind);

@@ -34,7 +34,7 @@ export function deletePod(pod: kinds.Pod): void {
     : "A new pod takes its place.";
   confirmThen({
     title: `Delete the pod ${name}?`, action: "Delete", danger: true,
-    body: `${next} Its logs go with it${scratch.length > 0 ? `, and so does what is in ${scratch.join(", ")}` : ""}.`,
+    body: `${next} Its logs and the files outside its volumes go with it${scratch.length > 0 ? `, and so does what is in ${scratch.join(", ")}` : ""}.`,
     run: async () => {
       await discard(pod);
       toast(`Deleting ${name}`);
@@ -55,7 +55,7 @@ interface Measured {
 const podMetrics = kinds.kind("metrics.k8s.io/v1beta1", "PodMetrics", "pods");
 
 /** The columns of what pods, or single containers, use now. */
-function useMetricColumns<T>(namespace: string, names: (row: T) => [pod: string, container?: string]): Column<T>[] {
+export function useMetricColumns<T>(namespace: string, names: (row: T) => [pod: string, container?: string]): Column<T>[] {
   const allowed = useRights(namespace).may("list", podMetrics);
   const all = usePoll<{ items: Measured[] | null }>(allowed ? kinds.pathOf(podMetrics, namespace) : null, 15).value?.items;
   const byPod = new Map(all?.map(({ metadata, containers }) => [metadata.name, containers]));

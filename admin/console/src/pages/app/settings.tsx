@@ -11,10 +11,10 @@ import { Button } from "../../ui/button";
 import { CheckField, Form, SelectField, TextField } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { Card } from "../../ui/page";
-import { composeFileOf, ComposeNote } from "./compose";
+import { ServiceSettingsNote } from "../project/service";
 import { ContainerFacts, ContainerFields } from "./container";
 import { effectOf } from "./effect";
-import type { Subject } from "./family";
+import { isService, type Subject } from "./family";
 import { edited, isValid, replicasMistake, valuesOf, type Values } from "./form";
 import { kindOf, linkOf, scales, useAutoscaler, useMay, useWays } from "./related";
 import { SharedNote } from "./scale";
@@ -23,10 +23,10 @@ import { tabOf } from "./tabs";
 
 export function Settings({ app }: { app: Subject }) {
   const fixed = app.kind === "Pod" || app.kind === "Job" || !!app.owner;
-  const editable = useMay(app)("update"), file = composeFileOf(app);
+  const editable = useMay(app)("update") && !isService(app);
   return (
     <>
-      {file ? <ComposeNote href={file} /> : (editable || fixed) && <ManagedNote object={app.object} />}
+      {isService(app) ? <ServiceSettingsNote app={app} /> : (editable || fixed) && <ManagedNote object={app.object} />}
       {fixed && !app.owner && editable && (
         <Note tone="idle">Most settings of a {app.kind} cannot change once it exists. Delete it and deploy it anew.</Note>
       )}

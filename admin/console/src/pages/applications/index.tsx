@@ -5,6 +5,7 @@ import { useState } from "preact/hooks";
 import { useApplications } from "../../api/applications";
 import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
+import { useProjectNames } from "../../api/projects";
 import { useRights } from "../../api/rights";
 import { useUsage, type Series } from "../../api/site";
 import { namespace } from "../../frame/place";
@@ -67,6 +68,7 @@ const keyOf = ({ namespace = "", kind, name }: Series | Application) => `${names
 /** For a flush Card. A brief one leaves out image and age. */
 export function ApplicationTable({ applications, brief }: { applications: Application[]; brief?: boolean }) {
   const usage = useUsage(namespace.value, { of: "workloads", since: "5m" }).value;
+  const projectName = useProjectNames(applications.some(projectOf) ? namespace.value : null);
   const series = new Map(usage?.workloads?.map((s) => [keyOf(s), s]));
   const use = (title: string, of: "cpu" | "memory", format: (n: number) => string) => {
     const now = (app: Application) => series.get(keyOf(app))?.[of]?.now ?? -1;
@@ -75,7 +77,10 @@ export function ApplicationTable({ applications, brief }: { applications: Applic
   };
   return (
     <Table label="Applications" rows={applications} rowKey={keyOf} empty={<Empty title="No application matches" />} columns={[
-      { title: "Name", sort: (app) => (projectOf(app) ? `${app.namespace}/${app.name}` : app.name), cell: (app) => <Title app={app} /> },
+      {
+        title: "Name", sort: (app) => (projectOf(app) ? `${app.namespace}/${app.name}` : app.name),
+        cell: (app) => <Title app={app} project={projectOf(app) && projectName(app.namespace)} />,
+      },
       { title: "State", sort: (app) => app.state.text, cell: (app) => <StateMark state={app.state} /> },
       {
         title: "Ready", sort: (app) => app.wanted,
@@ -94,8 +99,7 @@ export function ApplicationTable({ applications, brief }: { applications: Applic
 }
 
 /** PROJECT / SERVICE, each a link; or the name of another workload, with its kind. */
-function Title({ app }: { app: Application }) {
-  const project = projectOf(app);
+function Title({ app, project }: { app: Application; project: string | undefined }) {
   if (!project) return <Name href={linkTo(app)} sub={namespace.value ? app.kind : `${app.namespace} · ${app.kind}`}>{app.name}</Name>;
   return (
     <Name sub="Compose service">

@@ -4,13 +4,14 @@ import { useState } from "preact/hooks";
 import { useApplications } from "../../api/applications";
 import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
+import { recordName } from "../../api/projects";
 import { useList } from "../../api/watch";
 import { go, useHold } from "../../frame/place";
 import { projectOf } from "../../model/applications";
 import { ButtonLink } from "../../ui/button";
 import { Note } from "../../ui/notes";
 import { Edit } from "../project/edit";
-import { declaredName, noFiles, recordName, secretName, storedIn } from "../project/files";
+import { declaredName, noFiles, secretName, storedIn } from "../project/files";
 import { begin, type Draft } from "../project/work";
 import { nameError, toName } from "./names";
 import { checkTarget, reveal, TargetField, useTarget } from "./target";
@@ -25,7 +26,7 @@ export function FromCompose() {
   const others = useApplications(exists).value?.filter((app) => !projectOf(app)) ?? [];
   useHold(files.files.some((file) => file.text !== ""));
   const apply = (draft: Draft) => {
-    begin(name, "up", draft);
+    begin(name, name, "up", { draft });
     reveal(name);
     go(home);
   };

@@ -1,15 +1,15 @@
 import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
+import { projectLabel, useRecords } from "../../api/projects";
 import { useList } from "../../api/watch";
 import { namespace } from "../../frame/place";
 import { Card } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
-import { projectLabel, recordName } from "../project/files";
 
 /** The Compose projects that have no workloads, and so are not among the applications. */
 export function ProjectsDown() {
   const within = namespace.value, selector = { labelSelector: projectLabel };
-  const records = useList(kinds.configMaps, within, { ...selector, fieldSelector: `metadata.name=${recordName}` });
+  const records = useRecords(within);
   const asked = records.value?.length ? within : null;
   const lists = [
     useList(kinds.deployments, asked, selector), useList(kinds.daemonSets, asked, selector), useList(kinds.jobs, asked, selector),

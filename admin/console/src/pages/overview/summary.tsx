@@ -6,7 +6,7 @@ import { namespace } from "../../frame/place";
 import type { Application } from "../../model/applications";
 import { count } from "../../model/format";
 import type { Tone } from "../../model/pods";
-import { Sentence, scopeOf } from "../problems/list";
+import { noProblems, Sentence, scopeOf } from "../problems/list";
 
 interface Props {
   status: Status | undefined;
@@ -74,11 +74,14 @@ function Verdict({ survival, status: { quorum, remarks } }: { survival: Survival
 
 function Health({ problems, tone }: { problems: Problem[] | undefined; tone: Tone }) {
   if (!problems) return <div class="verdict idle"><span class="verdict-icon" /></div>;
-  const Icon = problems.length > 0 ? TriangleAlert : CircleCheck;
+  const { title, caveat, good } = problems.length > 0
+    ? { title: count(problems.length, "problem") + scopeOf(namespace.value), caveat: undefined, good: false }
+    : noProblems(namespace.value);
+  const Icon = good ? CircleCheck : TriangleAlert;
   return (
-    <div class={`verdict ${tone}`}>
+    <div class={`verdict ${tone === "good" && !good ? "warn" : tone}`}>
       <span class="verdict-icon"><Icon size={24} aria-hidden /></span>
-      <h2>{problems.length > 0 ? count(problems.length, "problem") : "Nothing is wrong"}{scopeOf(namespace.value)}.</h2>
+      <div><h2>{title}.</h2>{caveat && <p class="soft">{caveat}</p>}</div>
     </div>
   );
 }

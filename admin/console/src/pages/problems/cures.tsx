@@ -21,6 +21,7 @@ const allowed = {
   "undo-with-data": ({ may }) => may("update", checkpoints),
   "retry": ({ may }) => may("update", kinds.replicaSets),
   "run": ({ may }) => may("create", kinds.jobs),
+  "start": ({ may }) => may("create", kinds.pods, { subresource: "start" }),
   "delete": ({ may }, { kind, name }) => !!deletable[kind] && may("delete", deletable[kind], { name }),
   "grow": patches(kinds.claims),
   "promote": ({ may }) => may("patch", { group: "", resource: "persistentvolumes" }),

@@ -1,6 +1,6 @@
 // What is wrong now, what is worth knowing, and what was wrong in the last weeks.
 
-import { CircleCheck, History } from "lucide-preact";
+import { CircleCheck, History, TriangleAlert } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { peerTime } from "../../api/clock";
 import { useFounded, useProblemHistory, useProblems, type Problem } from "../../api/site";
@@ -11,11 +11,11 @@ import { Badge } from "../../ui/marks";
 import { Await, Empty, Prose } from "../../ui/notes";
 import { Card, PageHeader } from "../../ui/page";
 import { Filter, matches, Table } from "../../ui/table";
-import { calledBy, ObjectLink, ProblemList, scopeOf } from "./list";
+import { calledBy, noProblems, ObjectLink, ProblemList } from "./list";
 import { Weeks } from "./weeks";
 
 export function Problems() {
-  const chosen = namespace.value;
+  const chosen = namespace.value, none = noProblems(chosen);
   return (
     <>
       <PageHeader title="Problems">What is not as declared, or would not survive the loss of a machine.</PageHeader>
@@ -27,7 +27,7 @@ export function Problems() {
             <>
               <Card title="Now" flush actions={elsewhere > 0 && <span class="soft">{elsewhere} more in other namespaces</span>}>
                 <ProblemList stories problems={problems} />
-                {problems.length === 0 && <Empty icon={CircleCheck} title={`Nothing is wrong${scopeOf(chosen)}`} />}
+                {problems.length === 0 && <Empty icon={none.good ? CircleCheck : TriangleAlert} title={none.title}>{none.caveat}</Empty>}
               </Card>
               {remarks.length > 0 && <Card title="Worth knowing" flush><ProblemList problems={remarks} /></Card>}
             </>

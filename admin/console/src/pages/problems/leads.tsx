@@ -9,9 +9,9 @@ import { choose, namespace } from "../../frame/place";
 import { linkTo } from "../../model/links";
 import { ButtonLink } from "../../ui/button";
 
-export function Leads({ problem: { id = "", object, see, crashed, ended } }: { problem: Problem }) {
+export function Leads({ problem: { id = "", object, project, service, see, crashed, ended } }: { problem: Problem }) {
   if (ended) return null;
-  if (object && Object.hasOwn(kinds.workloads, object.kind)) return <Links object={object} see={see} />;
+  if (object && Object.hasOwn(kinds.workloads, object.kind)) return <Links object={object} see={see} project={service && project} />;
   const kept = object && user.value?.admin && /^kept\/(\w+)/.exec(id)?.[1]; // without an object, its claim is gone
   if (kept) return <ButtonLink small href={url`#/kept/${kept}`}>Show the files</ButtonLink>;
   const page = pages.find(({ topic, admin }) => topic === (see ?? id.split("/")[0]) && (!admin || user.value?.admin));
@@ -35,13 +35,19 @@ const pages = [
 
 const editable = [kinds.deployments, kinds.statefulSets, kinds.daemonSets, kinds.cronJobs];
 
-function Links({ object, see }: { object: Reference; see: Problem["see"] }) {
-  const { may } = useRights(object.namespace ?? ""), { name } = object;
+/** `project` is set if the workload is a Compose service, which is changed in the project's file. */
+function Links({ object, see, project }: { object: Reference; see: Problem["see"]; project: string | undefined }) {
+  const { namespace = "", name } = object, { may } = useRights(namespace);
   const tab = (part: string, text: string) =>
     <ButtonLink small href={`${linkTo(object) ?? ""}/${part}`} label={`${text}: ${name}`}>{text}</ButtonLink>;
+  const edits = (see === "image" || see === "logs") && may("create", kinds.deployments);
+  const file = project && edits && (
+    <ButtonLink small href={url`#/project/${namespace}/${project}/files`} label={`Open the Compose file: ${name}`}>Open the Compose file</ButtonLink>
+  );
+  if (see === "image" && file) return file;
   if (see === "image" && editable.some((kind) => kind.kind === object.kind && may("patch", kind, { name }))) {
     return tab("settings", "Change the image");
   }
-  if (see === "logs" && may("get", kinds.pods, { subresource: "log" })) return tab("logs", "Show logs");
+  if (see === "logs" && may("get", kinds.pods, { subresource: "log" })) return <>{tab("logs", "Show logs")}{file}</>;
   return see ? tab("events", "Show events") : null;
 }

@@ -1,15 +1,18 @@
 import { CircleAlert, Info, TriangleAlert } from "lucide-preact";
-import { user } from "../../api/session";
+import { peersAway, user } from "../../api/session";
 import type { Problem, Reference } from "../../api/site";
 import { linkTo } from "../../model/links";
 import { byCause, causeOf, severityOf, tones } from "../../model/problems";
 import { useAlias } from "../../ui/claim-name";
+import { lazy } from "../../ui/lazy";
 import { Ago, Badge } from "../../ui/marks";
 import { Prose } from "../../ui/notes";
 import { Card } from "../../ui/page";
 import { Cure } from "./cures";
 import { Leads } from "./leads";
 import "./problems.css";
+
+const LastCrash = lazy(async () => (await import("../app/crashes")).LastCrash);
 
 const icons = { critical: CircleAlert, warning: TriangleAlert, remark: Info };
 
@@ -29,6 +32,8 @@ export const ProblemCard = ({ problems }: { problems: readonly Problem[] }) =>
 
 function Item({ problem, stories, follows }: { problem: Problem; stories: boolean; follows: boolean }) {
   const severity = severityOf(problem), Icon = icons[severity];
+  const failing = problem.see === "logs" && !problem.ended && problem.object;
+  const hasButtons = failing && problem.service; // for each command of its advice
   return (
     <li class={`problem ${tones[severity]}${follows ? " problem-follows" : ""}`}>
       <span class="problem-icon"><Icon size={16} aria-hidden /></span>
@@ -41,7 +46,8 @@ function Item({ problem, stories, follows }: { problem: Problem; stories: boolea
         </div>
         <p class="problem-what"><Prose text={problem.what} /></p>
         {stories && problem.story && <p>{problem.story}</p>}
-        {problem.do && <p class="soft">What to do: <Prose text={problem.do} /></p>}
+        {failing && stories && <LastCrash of={failing} />}
+        {problem.do && !hasButtons && <p class="soft">What to do: <Prose text={problem.do} /></p>}
       </div>
       <div class="row problem-actions"><Leads problem={problem} /><Cure problem={problem} /></div>
     </li>
@@ -50,6 +56,15 @@ function Item({ problem, stories, follows }: { problem: Problem; stories: boolea
 
 /** Where problems were looked for, as the end of a sentence. Those of machines only an administrator sees. */
 export const scopeOf = (namespace: string) => (namespace ? ` in ${namespace}` : user.value?.admin ? "" : " in any namespace");
+
+/** What to say if no problem was found. Only an administrator sees all problems, but everybody knows which machines are away. */
+export function noProblems(namespace: string): { title: string; caveat?: string; good: boolean } {
+  if (user.value?.admin) return { title: `Nothing is wrong${scopeOf(namespace)}`, good: true };
+  const away = peersAway(), caveat = "Only an administrator sees the problems of machines, backups and failovers.";
+  return away.length > 0
+    ? { title: `No answer from ${away.join(", ")}`, caveat, good: false }
+    : { title: `No problem that you can see${scopeOf(namespace)}`, caveat, good: true };
+}
 
 const kindNames: Record<string, string> = { Peer: "Machine", PersistentVolumeClaim: "Volume" };
 

@@ -6,6 +6,8 @@ import type { Reference } from "../../api/site";
 import { go } from "../../frame/place";
 import { confirmThen } from "../../ui/confirm";
 import { toast } from "../../ui/toast";
+import { give } from "../project/orders";
+import { routeOf, type Service } from "../project/services";
 import { deletable, type CureAction } from "./cures";
 import { undo } from "./undo";
 
@@ -16,6 +18,7 @@ export const remedies: Record<CureAction, (target: Reference) => unknown> = {
   "undo-with-data": (workload) => undo(workload, { withData: true }),
   "retry": retry,
   "run": async ({ namespace = "", name }) => (await import("../app/run")).runNow(namespace, name),
+  "start": start,
   "delete": discard,
   "grow": async ({ namespace = "", name }) => { (await import("../volumes/actions")).growClaim(namespace, name); },
   "promote": async ({ namespace = "", name }) => { (await import("../volumes/actions")).promoteClaim(namespace, name); },
@@ -25,6 +28,12 @@ export const remedies: Record<CureAction, (target: Reference) => unknown> = {
   "sync-retry": async ({ namespace = "", name }) => (await sources()).syncSource(namespace, name, { retry: true }),
   "resume": async ({ namespace = "", name }) => { (await sources()).resumeSource(namespace, name); },
 };
+
+async function start({ namespace = "", kind, name }: Reference) {
+  const names = (await read<Service[]>(routeOf(namespace))).filter((s) => s.kind === kind && s.workload === name).map((s) => s.name);
+  if (names.length === 0) throw new Error(`The service ${name} has been removed.`);
+  await give("start", namespace, names.join(" + "), names);
+}
 
 async function retry({ namespace = "", name }: Reference) {
   const route = url`/rookery/v1/namespaces/${namespace}/deployments/${name}`;

@@ -100,7 +100,7 @@ function Undo({ workload, plain, data, revision, difference, close }: Props) {
         <>
           <Note tone="warn" title={`The data goes back to ${moment(data.takenAt ?? "")}`}>
             {data.served && "The application has served since, so its users may lose what they wrote. "}
-            Its pods restart. What the volumes have now is kept for a while, with the deleted volumes.
+            It restarts. What the volumes have now is kept for a while, under Kept data.
           </Note>
           <TypedName name={workload.name} value={typed} onValue={setTyped} />
         </>
@@ -115,7 +115,7 @@ function Effects({ plan, namespace }: { plan: Plan; namespace: string }) {
     <ul class="problem-effects">
       {plan.workloads.map(({ kind, name, revision, images = [], stopped }) => (
         <li key={`${kind}/${name}`}>
-          {kind} <strong>{name}</strong> {stopped ? "came with the update, and is stopped" : `goes back to revision ${revision ?? ""}`}
+          <strong>{name}</strong> {stopped ? "came with the update, and is stopped" : `goes back to revision ${revision ?? ""}`}
           {images.map((image, i) => <div key={i}><code>{image}</code></div>)}
         </li>
       ))}

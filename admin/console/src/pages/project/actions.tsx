@@ -10,47 +10,33 @@ import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
 import { Menu } from "../../ui/menu";
 import { ask as askSource } from "../sources/request";
-import { canStart, isStopped, type ProjectState } from "./state";
+import { give, isOffered } from "./orders";
+import { isHalted } from "./services";
+import type { ProjectState } from "./state";
 import { begin } from "./work";
 
 /** `edit` is the address of the editor, if that is to be offered. */
-export function Actions({ project, name, edit }: { project: ProjectState; name: string; edit?: string }) {
-  const { namespace, rights, source } = project, services = project.services.value ?? [];
-  const may = (verb: string) => rights.may("create", kinds.pods, { subresource: verb }) && services.length > 0;
+export function Actions({ project, edit }: { project: ProjectState; edit?: string }) {
+  const { namespace, name, rights, source } = project, services = project.services.value ?? [];
   const deletes = rights.may("delete", kinds.deployments) && !source;
   const syncs = useRights(source?.namespace ?? namespace).may("patch", kinds.sources);
-  const runs = services.some((service) => !isStopped(service) && service.state.is !== "completed");
-  const ask = (verb: "restart" | "stop" | "down", action: string, body: string) => () => {
-    confirmThen({ title: `${action} ${name}?`, body, action, danger: verb !== "restart", run: () => { begin(namespace, verb); } });
-  };
+  const unfinished = services.filter(({ state }) => state !== "completed");
   return (
     <>
-      {may("start") && !source && services.some(canStart) && (
-        <Button icon={Play} onClick={() => { begin(namespace, "start"); }}>Start</Button>
+      {isOffered(project, unfinished, "start") && <Button icon={Play} onClick={() => give("start", namespace, name)}>Start</Button>}
+      {isOffered(project, services, "restart") && <Button icon={RotateCw} onClick={() => give("restart", namespace, name)}>Restart</Button>}
+      {source && syncs && (
+        <Button icon={RefreshCw} onClick={() => { askToSync(source, project.workloads.value ?? [], name); }}>Sync now</Button>
       )}
-      {may("restart") && runs && (
-        <Button icon={RotateCw} onClick={ask("restart", "Restart", "Its containers restart, with their files.")}>
-          Restart
-        </Button>
-      )}
-      {source && syncs && <Button icon={RefreshCw} onClick={() => { askToSync(source, services, name); }}>Sync now</Button>}
       {!source && rights.admin && services.length > 0 && (
-        <Button icon={Download} onClick={() => { askToUpdate(project, name); }}>Pull and update</Button>
+        <Button icon={Download} onClick={() => { askToUpdate(project); }}>Pull and update</Button>
       )}
       {edit && <ButtonLink look="primary" icon={Pencil} href={edit}>Edit</ButtonLink>}
       <Menu label="More actions" items={[
-        may("stop") && runs && !source && {
-          label: "Stop", icon: Square,
-          run: ask("stop", "Stop", "Its containers end. Their files, logs and addresses stay."),
-        },
-        deletes && services.length > 0 && {
-          label: "Take down", icon: CircleOff,
-          run: ask("down", "Take down", `Its services are removed and give up their ports. The volumes stay. ${project.stored.value
-            ? "So does the Compose file, which brings it up again."
-            : "The cluster does not have its Compose file: you need yours to bring it up again."}`),
-        },
+        isOffered(project, services, "stop") && { label: "Stop", icon: Square, run: () => give("stop", namespace, name) },
+        deletes && services.length > 0 && { label: "Take down", icon: CircleOff, run: () => { askToTakeDown(project); } },
         deletes && rights.may("delete", kinds.claims) && {
-          label: "Delete", icon: Trash2, danger: true, run: () => { askToDelete(project, name); },
+          label: "Delete", icon: Trash2, danger: true, run: () => { askToDelete(project); },
         },
       ]} />
     </>
@@ -76,18 +62,33 @@ function askToSync(source: { namespace: string; name: string }, services: Applic
   });
 }
 
-function askToUpdate({ namespace }: ProjectState, name: string) {
+function askToUpdate({ namespace, name, services }: ProjectState) {
+  const halted = services.value?.filter(isHalted).map((service) => service.name) ?? [];
   confirmThen({
-    title: `Update ${name}?`, action: "Pull and update", run: () => { begin(namespace, "update"); },
-    body: "This pulls the newest image of each tag, and applies the stored Compose file. Services with a new image get new " +
-      "containers. Stopped services start, and changes made outside the file are set back. Volumes keep their data.",
+    title: `Update ${name}?`, action: "Pull and update", run: () => { begin(namespace, name, "update"); },
+    body: (
+      <>
+        <p>This pulls the newest image of each tag, and applies the stored Compose file. Changes made outside the file are set back.</p>
+        <p>A service with a new image gets new containers, and loses the files outside its volumes. Volumes keep their data.</p>
+        {halted.length > 0 && <p><strong>This also starts what does not run now: {halted.join(", ")}.</strong></p>}
+      </>
+    ),
   });
 }
 
-function askToDelete({ namespace, services, claims, stored }: ProjectState, name: string) {
+function askToTakeDown({ namespace, name, stored }: ProjectState) {
+  confirmThen({
+    title: `Take down ${name}?`, action: "Take down", danger: true, run: () => { begin(namespace, name, "down"); },
+    body: `Its containers are removed, with their logs and the files outside their volumes. The volumes stay. ${stored.value
+      ? "So does the Compose file, which brings it up again."
+      : "The cluster does not have its Compose file: you need yours to bring it up again."}`,
+  });
+}
+
+function askToDelete({ namespace, name, services, claims, stored }: ProjectState) {
   const volumes = claims.value?.map(aliasOf);
   confirmThen({
-    title: `Delete ${name}?`, action: "Delete the project", typed: name, run: () => { begin(namespace, "delete"); },
+    title: `Delete ${name}?`, action: "Delete the project", typed: name, run: () => { begin(namespace, name, "delete"); },
     body: (
       <>
         <p>

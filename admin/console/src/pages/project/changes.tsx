@@ -66,6 +66,12 @@ export const removedServices = (changes: Change[]) => changes.filter(isService).
     ? before.metadata.name
     : []));
 
+/** What the other kinds of objects are to a project. */
+const parts: Partial<Record<string, string>> = {
+  Namespace: "project", PersistentVolumeClaim: "volume", Service: "address", Ingress: "host name", NetworkPolicy: "network",
+  ConfigMap: "configuration", Secret: "secret",
+};
+
 /** `unexplained`: the files are the same, so the objects are all there is to read. */
 export function ObjectChanges({ changes, unexplained }: { changes: Change[]; unexplained: boolean }) {
   const counts = [...groupBy(changes, (c) => fateOf(c.before, c.after))].map(([fate, all]) => `${all.length} ${fate?.toLowerCase() ?? ""}`);
@@ -75,7 +81,8 @@ export function ObjectChanges({ changes, unexplained }: { changes: Change[]; une
       {changes.toSorted((a, b) => Number(isService(b)) - Number(isService(a))).map((change) => {
         const { before, after } = change, { kind = "", metadata } = objectOf(change) ?? {}, name = metadata?.name ?? "";
         return (
-          <ChangeRow key={`${kind} ${name}`} name={name} kind={kind} fate={fateOf(before, after)} open={unexplained && !!before && !!after}>
+          <ChangeRow key={`${kind} ${name}`} name={name} kind={isService(change) ? "service" : parts[kind] ?? kind}
+            fate={fateOf(before, after)} open={unexplained && !!before && !!after}>
             {() => <Diff label={`Difference of ${kind} ${name}`} {...comparable(before ?? null, after ?? null)} />}
           </ChangeRow>
         );

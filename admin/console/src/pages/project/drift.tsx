@@ -27,7 +27,7 @@ export function Drift({ namespace, stored }: { namespace: string; stored: Draft 
   const changed = changedServices(outcome.changes ?? []);
   return changed.length > 0 && (
     <Note tone="warn" title={`What runs differs from these files: ${changed.join(", ")}`}>
-      That was undone, stopped or changed elsewhere. Applying any edit brings back what the files say.
+      That was undone or changed elsewhere. Applying any edit brings back what the files say.
     </Note>
   );
 }

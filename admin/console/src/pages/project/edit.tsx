@@ -69,7 +69,7 @@ function Unused({ files }: { files: Files }) {
 }
 
 function Reviewed(props: Pick<Props, "draft" | "before" | "action" | "onApply"> & { outcome: Outcome; onBack: () => void }) {
-  const { draft, before, outcome: { findings, changes = [] }, action, onBack, onApply } = props;
+  const { draft, before, outcome: { findings, changes = [], starts, recreates }, action, onBack, onApply } = props;
   const removed = removedServices(changes);
   const fresh = changes.flatMap(({ before: was, after }) => (!was && after?.kind === "PersistentVolumeClaim" ? aliasOf(after) : []));
   return (
@@ -80,6 +80,12 @@ function Reviewed(props: Pick<Props, "draft" | "before" | "action" | "onApply"> 
           {fresh.length > 0 && ` But ${fresh.join(", ")} will be new: an anonymous volume does not follow a renamed service.`}
         </Note>
       )}
+      {recreates && (
+        <Note tone="warn" title={`This recreates ${recreates.join(", ")}`}>
+          New containers begin without the logs and the files that are outside their volumes.
+        </Note>
+      )}
+      {starts && <Note tone="warn" title={`This also starts what does not run now: ${starts.join(", ")}`} />}
       <Unused files={draft.files} />
       <Findings findings={findings} />
       {before && <FileChanges before={before} after={draft.files} />}

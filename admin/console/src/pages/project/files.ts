@@ -22,11 +22,8 @@ export interface StoredFiles {
   unfinished?: string;
 }
 
-/** The Secret with the files, and the ConfigMap that marks a namespace as a project's. */
-export const secretName = "compose-files", recordName = "compose-project";
-
-/** It is on all objects of a project, and has the name of its namespace. */
-export const projectLabel = "compose.rookery.io/project";
+/** The Secret with the files. */
+export const secretName = "compose-files";
 
 export const noFiles: Files = { files: [{ name: "compose.yaml", text: "" }, { name: ".env", text: "" }] };
 

@@ -16,7 +16,8 @@ import { Logs, Points } from "../app/tabs";
 import { Actions } from "./actions";
 import { Overview } from "./overview";
 import { Progress } from "./progress";
-import { overall, useProject, type ProjectState } from "./state";
+import { overall } from "./services";
+import { useProject, type ProjectState } from "./state";
 import { isRunning, note, works } from "./work";
 
 const FilesTab = lazy<{ project: ProjectState; home: string }>(async () => (await import("./tab")).FilesTab);
@@ -25,7 +26,7 @@ const above: [string, string][] = [["Applications", "#/apps"]];
 
 export function Project({ parts: [namespace = "", called = namespace, tab = ""] }: PageProps) {
   const project = useProject(namespace);
-  const { record, services, editable, source } = project, work = works.value.get(namespace);
+  const { record, services, workloads, editable, source } = project, work = works.value.get(namespace);
   const name = record.value?.data?.project ?? called, home = url`#/project/${namespace}/${called}`;
   const deleted = work?.verb === "delete" && work.outcome !== undefined;
   useEffect(() => {
@@ -49,7 +50,7 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
     <>
       <PageHeader title={name} above={above}
         badges={<><Badge>Compose project</Badge>{state && <StateMark state={state} />}</>}
-        actions={record.value && !isRunning(work) && shown !== "files" && <Actions project={project} name={name} edit={edit} />} />
+        actions={record.value && !isRunning(work) && shown !== "files" && <Actions project={project} edit={edit} />} />
       <Tabs label="Parts of the project" tabs={[
         { label: "Overview", href: home, current: shown === "" },
         editable && { label: "Compose file", href: `${home}/files`, current: shown === "files" },
@@ -66,7 +67,7 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
       )}
       {shown === "" && <Overview project={project} coming={isRunning(work) && work?.verb === "up"} edit={edit} />}
       {shown === "files" && !isRunning(work) && <FilesTab project={project} home={home} />}
-      {shown === "logs" && <Await live={services}>{(all) => <Logs name={name} pods={all.flatMap(({ pods }) => pods)} />}</Await>}
+      {shown === "logs" && <Await live={workloads}>{(all) => <Logs name={name} pods={all.flatMap(({ pods }) => pods)} />}</Await>}
       {shown === "points" && <Points namespace={namespace} />}
       {shown === "events" && <Card flush><Events namespace={namespace} about={() => true} /></Card>}
     </>

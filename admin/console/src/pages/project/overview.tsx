@@ -1,12 +1,12 @@
 // The services and volumes of a project.
 
 import { Layers, ScrollText } from "lucide-preact";
+import type { ComponentChildren } from "preact";
 import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useProblemsOf } from "../../api/site";
 import type { Application } from "../../model/applications";
 import { byText } from "../../model/format";
-import { withoutDigest } from "../../model/images";
 import { aliasOf } from "../../model/volumes";
 import { ButtonLink } from "../../ui/button";
 import { AddressLink, Ago, StateMark } from "../../ui/marks";
@@ -15,9 +15,9 @@ import { Card, Facts } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
 import { concerns } from "../app/family";
 import { ProblemCard } from "../problems/list";
+import { OrderButtons } from "./orders";
+import { runsIn, stateOf, type Service } from "./services";
 import type { ProjectState } from "./state";
-
-const pageOf = ({ namespace, kind, name }: Application) => url`#/app/${namespace}/${kind}/${name}`;
 
 /** `coming`: its files are being applied. `edit` is the address of the editor, for those who may use it. */
 export function Overview({ project, coming, edit }: { project: ProjectState; coming: boolean; edit?: string }) {
@@ -26,34 +26,49 @@ export function Overview({ project, coming, edit }: { project: ProjectState; com
       Applying its Compose file brings them up.
     </Empty>
   );
-  const logs = project.rights.may("get", kinds.pods, { subresource: "log" });
-  const problems = useProblemsOf(project.namespace, (object) => !!project.services.value?.some((s) => concerns(s, [], object)));
+  const problems = useProblemsOf(project.namespace, (object) => !!project.workloads.value?.some((w) => concerns(w, [], object)));
   return (
     <>
       <ProblemCard problems={problems} />
       <Card title="Services" flush>
-        <Await live={project.services}>
-          {(services) => (
-            <Table label="Services" rows={services} rowKey={pageOf} empty={empty} columns={[
-              { title: "Service", cell: (s) => <Name href={pageOf(s)} sub={s.images.map(withoutDigest).join(", ")}>{s.name}</Name> },
-              { title: "State", cell: (s) => <StateMark state={s.state} /> },
-              { title: "Ready", cell: (s) => <span class="number">{s.ready} of {s.wanted}</span> },
-              { title: "Addresses", cell: (s) => <Addresses of={s} /> },
-              { title: "Machines", minor: true, cell: (s) => [...new Set(s.pods.flatMap((pod) => pod.spec?.nodeName ?? []))].join(", ") },
-              logs && {
-                title: "",
-                cell: (s) => <ButtonLink small look="quiet" icon={ScrollText} label={`Logs of ${s.name}`} href={`${pageOf(s)}/logs`} />,
-              },
-            ]} />
-          )}
-        </Await>
+        <Await live={project.services}>{(services) => <Services project={project} services={services} empty={empty} />}</Await>
       </Card>
       {project.record.value && <div class="split"><Volumes project={project} /><About project={project} /></div>}
     </>
   );
 }
 
-function Addresses({ of: { addresses, name } }: { of: Application }) {
+const distinct = ({ containers = [] }: Service, field: "image" | "peer") =>
+  [...new Set(containers.flatMap((container) => container[field] ?? []))].join(", ");
+
+function Services({ project, services, empty }: { project: ProjectState; services: Service[]; empty: ComponentChildren }) {
+  const logs = project.rights.may("get", kinds.pods, { subresource: "log" });
+  const pageOf = ({ kind, workload }: Service) => url`#/app/${project.namespace}/${kind}/${workload}`;
+  const workloadOf = (service: Service) => project.workloads.value?.find((workload) => runsIn(workload)(service));
+  return (
+    <Table label="Services" rows={services} rowKey={(s) => `${pageOf(s)} ${s.name}`} empty={empty} columns={[
+      { title: "Service", cell: (s) => <Name href={pageOf(s)} sub={distinct(s, "image")}>{s.name}</Name> },
+      { title: "State", cell: (s) => <StateMark state={stateOf(s)} /> },
+      {
+        title: "Running", minor: true,
+        cell: ({ containers = [] }) => <span class="number">{containers.filter(({ runs }) => runs).length} of {containers.length}</span>,
+      },
+      { title: "Addresses", cell: (s) => <Addresses name={s.name} addresses={workloadOf(s)?.addresses ?? []} /> },
+      { title: "Machines", minor: true, cell: (s) => distinct(s, "peer") },
+      {
+        title: "",
+        cell: (s) => (
+          <>
+            <OrderButtons small project={project} services={[s]} />
+            {logs && <ButtonLink small look="quiet" icon={ScrollText} label={`Logs of ${s.name}`} href={`${pageOf(s)}/logs`}>Logs</ButtonLink>}
+          </>
+        ),
+      },
+    ]} />
+  );
+}
+
+function Addresses({ addresses, name }: Pick<Application, "addresses" | "name">) {
   const outside = addresses.filter(({ via }) => via !== "cluster");
   if (outside.length === 0) return <span class="soft">{addresses.length > 0 && `${name}, in the project`}</span>;
   return <div class="project-addresses">{outside.map((address) => <AddressLink key={address.text} address={address} />)}</div>;
@@ -65,7 +80,7 @@ function Volumes({ project: { volumes, namespace } }: { project: ProjectState })
       <Await live={volumes}>
         {(all) => (
           <Table label="Volumes" rows={all.toSorted((a, b) => byText(aliasOf(a), aliasOf(b)))} rowKey={(c) => c.metadata.uid}
-            empty={<Empty title="No volumes">What its services write is lost when they restart.</Empty>} columns={[
+            empty={<Empty title="No volumes">What its services write is lost when they are recreated or move.</Empty>} columns={[
               { title: "Volume", cell: (c) => <Name href={url`#/volume/${namespace}/${c.metadata.name}`}>{aliasOf(c)}</Name> },
               { title: "Age", minor: true, cell: (c) => <Ago bare time={c.metadata.creationTimestamp} /> },
             ]} />

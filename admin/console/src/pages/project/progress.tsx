@@ -13,7 +13,7 @@ export function Progress({ project, work, edit }: { project: ProjectState; work?
   if (work && isRunning(work)) {
     return (
       <div role="status">
-        <Note tone="busy" title={`${verbs[work.verb].doing}…`}>
+        <Note tone="busy" title={`${[verbs[work.verb].doing, ...work.services ?? []].join(" ")}…`}>
           {work.verb === "up" && "Images that no machine has are pulled first. "}It goes on if you close this page.
         </Note>
       </div>
@@ -28,7 +28,7 @@ export function Progress({ project, work, edit }: { project: ProjectState; work?
         <Note tone="bad" title={verbs[work.verb].failed} action={draft ? again : dismiss}><Prose text={failure} /></Note>
       )}
       {outcome?.notStarted && (
-        <Note tone="warn" title="It was applied, and has not started" action={dismiss}><Prose text={outcome.notStarted} /></Note>
+        <Note tone="warn" title={work?.verb === "start" ? verbs.start.failed : "It was applied, and has not started"} action={dismiss}><Prose text={outcome.notStarted} /></Note>
       )}
       {work?.verb === "update" && outcome && !isRefused(outcome) && <Updated outcome={outcome} action={dismiss} />}
       <Findings findings={outcome?.findings?.filter((f) => f.severity === "refusal" || (f.severity === "warning" && !draft))} />

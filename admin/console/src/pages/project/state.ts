@@ -3,11 +3,11 @@
 import { useApplications } from "../../api/applications";
 import * as kinds from "../../api/kinds";
 import { settled } from "../../api/live";
+import { projectLabel, recordName } from "../../api/projects";
 import { useRights } from "../../api/rights";
 import { useList, useObject } from "../../api/watch";
-import type { Application } from "../../model/applications";
-import type { State } from "../../model/pods";
-import { projectLabel, recordName, secretName, storedIn } from "./files";
+import { secretName, storedIn } from "./files";
+import { useServices } from "./services";
 
 export type ProjectState = ReturnType<typeof useProject>;
 
@@ -20,11 +20,13 @@ export function useProject(namespace: string) {
   const secrets = useList(kinds.secrets, readsFiles ? namespace : null, { fieldSelector: `metadata.name=${secretName}` });
   const source = useSource(record.value);
   const isOwn = ({ metadata }: kinds.Stored) => metadata.labels?.[projectLabel] === namespace;
-  const services = all.value?.filter(({ object }) => isOwn(object));
-  const isMounted = ({ metadata }: kinds.Claim) => !!services?.some((service) => service.claims.includes(metadata.name));
+  const workloads = all.value?.filter(({ object }) => isOwn(object)), services = useServices(namespace);
+  const isMounted = ({ metadata }: kinds.Claim) => !!workloads?.some((workload) => workload.claims.includes(metadata.name));
   return {
-    namespace, record, source, rights,
-    services: { ...all, value: services },
+    namespace, record, source, rights, services,
+    name: record.value?.data?.project ?? namespace,
+    /** The objects that run the services. */
+    workloads: { ...all, value: workloads },
     /** Those that are deleted with it. */
     claims: { ...claims, value: claims.value?.filter(isOwn) },
     /** These, and the claims that it only mounts: external ones, and those restored from a snapshot. */
@@ -44,18 +46,3 @@ function useSource(record: kinds.ConfigMap | null | undefined) {
   const found = useList(kinds.sources, owned && visible ? namespace : null, { fieldSelector: `metadata.name=${name}` });
   return owned && !(settled(found) && found.value?.length === 0) ? { namespace, name, visible } : undefined;
 }
-
-/** The state of the service that is worst off. */
-export function overall(services: Application[]): State {
-  if (services.length === 0) return { text: "Down", tone: "idle" };
-  for (const tone of ["bad", "warn", "busy"] as const) {
-    const worst = services.find(({ state }) => state.tone === tone);
-    if (worst) return { ...worst.state, text: tone === "busy" ? worst.state.text : `${worst.name}: ${worst.state.text}` };
-  }
-  if (!services.some(({ state }) => state.tone === "good")) return { text: "Stopped", tone: "idle" };
-  return services.some(canStart) ? { text: "Partly stopped", tone: "warn" } : { text: "Running", tone: "good" };
-}
-
-export const isStopped = ({ state }: Application) => state.is === "stopped";
-
-export const canStart = (service: Application) => isStopped(service) || service.state.is === "partly-stopped";

@@ -32,7 +32,7 @@ function Stored({ project, stored, home }: { project: ProjectState; stored: Stor
     setEdited({ ...untouched, files: draft.from ? rebased(draft.from, draft.files, untouched.files) : draft.files });
   };
   const apply = (reviewed: Draft) => {
-    begin(namespace, "up", reviewed);
+    begin(namespace, project.name, "up", { draft: reviewed });
     go(home);
   };
   const directory = record.value?.data?.directory ?? "";

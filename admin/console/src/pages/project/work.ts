@@ -21,6 +21,9 @@ export interface Change {
 export interface Outcome {
   findings?: Finding[];
   changes?: Change[];
+  /** The services that a preview would start although they do not run, and those whose containers it would replace. */
+  starts?: string[];
+  recreates?: string[];
   pulls?: string;
   notStarted?: string;
 }
@@ -48,6 +51,8 @@ export type Verb = keyof typeof verbs;
 /** A verb that is under way while it has neither an outcome nor a failure. */
 export interface Work {
   verb: Verb;
+  /** The services that it is for. Absent: the whole project. */
+  services?: string[];
   outcome?: Outcome;
   failure?: string;
   /** Kept until it is applied. */
@@ -78,26 +83,35 @@ addEventListener("beforeunload", (event) => {
 
 export const isRefused = (outcome?: Outcome) => outcome?.findings?.some((f) => f.severity === "refusal") ?? false;
 
-const ask = (namespace: string, verb: string, draft?: Draft, signal?: AbortSignal) =>
-  read<Outcome>(url`/rookery/v1/namespaces/${namespace}/compose/${verb}`, {
-    method: "POST", body: draft ? { ...toSend(draft.files), base: draft.base } : {}, signal,
-  });
+const ask = (namespace: string, verb: string, body: object, signal?: AbortSignal) =>
+  read<Outcome>(url`/rookery/v1/namespaces/${namespace}/compose/${verb}`, { method: "POST", body, signal });
 
-export const preview = (namespace: string, draft: Draft, signal?: AbortSignal) => ask(namespace, "preview", draft, signal);
+const bodyOf = (draft: Draft) => ({ ...toSend(draft.files), base: draft.base });
 
-/** Begins a verb and returns. The project's page shows how it goes, and a toast how it has ended. */
-export function begin(namespace: string, verb: Verb, draft?: Draft): void {
-  const work = { verb, draft: draft ?? works.value.get(namespace)?.draft }; // one that has failed outlasts other verbs
+export const preview = (namespace: string, draft: Draft, signal?: AbortSignal) => ask(namespace, "preview", bodyOf(draft), signal);
+
+/** The services that do not run, and that a start or a restart would start. */
+export const wouldStart = async (namespace: string, verb: Verb, services?: string[]) =>
+  (await ask(namespace, verb, { services, dryRun: true })).starts ?? [];
+
+/**
+ * Begins a verb and returns. The project's page shows its progress, and a toast how it has ended. `name` is that of the
+ * services, or without any that of the project.
+ */
+export function begin(namespace: string, name: string, verb: Verb, { draft, services }: Pick<Work, "draft" | "services"> = {}): void {
+  const work = { verb, services, draft: draft ?? works.value.get(namespace)?.draft }; // a failed draft outlasts other verbs
+  const subject = `The ${services ? "service" : "project"} ${name}`;
   const end = (ended: Work) => {
     if (works.value.get(namespace) !== work) return;
     note(namespace, ended);
     const good = ended.failure === undefined && !isRefused(ended.outcome) && !ended.outcome?.notStarted;
-    if (good) toast(`The project ${namespace} ${verbs[verb].done}.`);
-    else if (!location.hash.startsWith(url`#/project/${namespace}/`)) toast(`The project ${namespace} needs a look: see its page.`, "bad");
+    const shown = [url`#/project/${namespace}/`, url`#/app/${namespace}/`].some((page) => location.hash.startsWith(page));
+    if (good) toast(`${subject} ${verbs[verb].done}.`);
+    else if (!shown) toast(`${subject} needs a look: see its page.`, "bad");
   };
   note(namespace, work);
-  ask(namespace, verb, draft).then(
-    (outcome) => { end({ verb, outcome, draft: verb !== "up" || isRefused(outcome) ? work.draft : undefined }); },
+  ask(namespace, verb, draft ? bodyOf(draft) : { services }).then(
+    (outcome) => { end({ ...work, outcome, draft: verb !== "up" || isRefused(outcome) ? work.draft : undefined }); },
     (thrown: unknown) => { end({ ...work, failure: failureOf(thrown).message }); },
   );
 }

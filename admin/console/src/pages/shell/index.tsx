@@ -22,9 +22,9 @@ const command = ["sh", "-c", "command -v bash >/dev/null && exec bash || exec sh
 /** What a phone's keyboard lacks. */
 const keys = [["Esc", "\x1b"], ["Tab", "\t"], ["Ctrl+C", "\x03"], ["Ctrl+D", "\x04"], ["↑", "\x1b[A"]] as const;
 
-/** #/shell/NAMESPACE/POD */
+/** #/shell/NAMESPACE/POD[/CONTAINER] */
 export function Shell({ parts }: PageProps) {
-  const [namespace = "", name = ""] = parts;
+  const [namespace = "", name = "", asked] = parts;
   const rights = useRights(namespace);
   const allowed = rights.may("create", kinds.pods, { subresource: "exec", name });
   const refusal = rights.known
@@ -32,15 +32,15 @@ export function Shell({ parts }: PageProps) {
     : <Loading />;
   return (
     <PodPage parts={parts} tab="shell">
-      {(pod) => (allowed ? <Chosen namespace={namespace} name={name} pod={pod} /> : refusal)}
+      {(pod) => (allowed ? <Chosen namespace={namespace} name={name} pod={pod} asked={asked} /> : refusal)}
     </PodPage>
   );
 }
 
 /** Waits for a container that runs. After that the terminal stays, whatever becomes of the pod. */
-function Chosen({ namespace, name, pod }: { namespace: string; name: string; pod: kinds.Pod | null }) {
+function Chosen({ namespace, name, pod, asked }: { namespace: string; name: string; pod: kinds.Pod | null; asked?: string }) {
   const running = (pod ? statusesOf(pod) : []).filter(({ state }) => state?.running).map((status) => status.name);
-  const preferred = [pod?.metadata.annotations?.["kubectl.kubernetes.io/default-container"], pod?.spec?.containers[0]?.name];
+  const preferred = [asked, pod?.metadata.annotations?.["kubectl.kubernetes.io/default-container"], pod?.spec?.containers[0]?.name];
   const first = preferred.find((c) => c && running.includes(c)) ?? running[0];
   const [container, setContainer] = useState(first);
   useEffect(() => { setContainer((chosen) => chosen ?? first); }, [first]);

@@ -149,7 +149,7 @@ function useRole() {
       {refused === choice
         ? <CheckField label="Let this user become root on every machine" value={accepted === choice}
             onValue={(on) => { setAccepted(on ? choice : ""); }} />
-        : name !== "view" && <p>{reach}</p>}
+        : name !== "view" && name !== "operator" && <p>{reach}</p>}
     </>
   );
   return [whole ? administrator : { name, namespace }, fields, give] as const;

@@ -21,8 +21,8 @@ const tabs = [
   { part: "", label: "Volumes", List: ClaimList, about: "Where the files of applications are, and how old their copies." },
   { part: "points", label: "Restore points", List: PointList, about: "All earlier data that a volume can go back to." },
   { part: "snapshots", label: "Snapshots", List: SnapshotList, about: "Volumes as they were at one instant." },
-  { part: "deleted", label: "Deleted", List: KeptList,
-    about: "Data that belongs to no volume any more, and is kept for a while." },
+  { part: "deleted", label: "Kept data", List: KeptList,
+    about: "Deleted volumes, and what a restore or a failover has left behind." },
   { part: "backups", label: "Backups", List: BackupList, about: "The whole cluster, saved outside of it." },
   { part: "pools", label: "Pools", List: PoolList, about: "The disks of the peers, and which volumes write to them." },
 ] as const;

@@ -63,8 +63,10 @@ export function Unasked({ unasked = {} }: Pick<KeptData, "unasked">) {
 function KeptTable({ rows, all, namespace, one = false }: { rows: Kept[]; all: Kept[]; namespace: string; one?: boolean }) {
   const admin = user.value?.admin ?? false;
   const left = (k: Kept) => (k.left < 0 ? "until discarded" : `${duration(k.left / 1e9)} more`);
+  // What a failover has left is kept from when its machine returns, which says nothing about the data.
+  const dated = (k: Kept) => k.reason !== "diverged" && k.reason !== "unsynced";
   const why = (k: Kept) => <><Badge tone={k.reason === "diverged" ? "warn" : "idle"}>{k.reason}</Badge>{" "}
-    <span class="soft small"><Ago time={k.since} /></span>
+    {dated(k) && <span class="soft small"><Ago time={k.since} /></span>}
     <p class="soft small">{reasons[k.reason]}</p></>;
   return (
     <>
