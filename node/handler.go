@@ -35,6 +35,7 @@ func (a *Agent) Handler() http.Handler {
 	a.stopped(mux)
 	a.signals(mux)
 	mux.HandleFunc("GET /top/{namespace}/{pod}/{container}", a.onContainer(top))
+	mux.HandleFunc("GET /counters/{namespace}/{pod}/{container}", a.streamStats)
 	mux.HandleFunc("POST /commit/{namespace}/{pod}/{container}", a.onContainer(commit))
 	mux.HandleFunc("GET "+localfiles.Route+"/{namespace}/{pod}", a.onContainer(written))
 	a.kubelet(mux)

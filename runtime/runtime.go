@@ -287,7 +287,12 @@ type Usage struct {
 	Periods, Throttled int64
 	// Processes and threads that are there now; 0 if that cannot be told.
 	Processes int64
+	// Transfers has an entry for each disk that it has used.
+	Transfers []Transfer
 }
+
+// Transfer is the bytes that a container has read from a disk and written to it.
+type Transfer struct{ Major, Minor, Read, Written uint64 }
 
 // DiskUsage is what a container has written.
 type DiskUsage struct {

@@ -1,6 +1,6 @@
 // Package dockerwire says where a peer serves Docker's API, and defines the subresources of pods that it needs: orders
-// such as stop and restart, processes, logs and commits. apps/dockerapi is the API, and control/apiserver serves the
-// subresources.
+// such as stop and restart, processes, counters, logs and commits. apps/dockerapi is the API, and control/apiserver
+// serves the subresources.
 package dockerwire
 
 import (
@@ -36,8 +36,8 @@ func CommitPath(namespace, pod string) string {
 	return path.Join("/api/v1/namespaces", namespace, "pods", pod, "commit")
 }
 
-// LogPath answers as pods/log does, and takes the same query and the same right. If the answer has the
-// type [Multiplexed], each entry of the log is a frame of its stream; a peer of an earlier version sends plain text.
+// LogPath answers as pods/log does, and takes the same query and the same right. The answer has the type
+// [Multiplexed]: each entry of the log is a frame of its stream.
 func LogPath(namespace, pod string) string {
 	return path.Join("/api/v1/namespaces", namespace, "pods", pod, "log/streams")
 }

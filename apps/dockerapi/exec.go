@@ -149,11 +149,7 @@ func (s *server) attach(w http.ResponseWriter, r *http.Request, e *execution, ru
 		kind = dockerwire.Multiplexed
 		stdout, stderr = dockerwire.Frames{To: conn, Stream: dockerwire.Stdout}, dockerwire.Frames{To: conn, Stream: dockerwire.Stderr}
 	}
-	status := "200 OK"
-	if r.Header.Get("Upgrade") != "" {
-		status = "101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp"
-	}
-	if _, err := fmt.Fprintf(conn, "HTTP/1.1 %s\r\nContent-Type: %s\r\nApi-Version: %s\r\n\r\n", status, kind, apiVersion); err != nil {
+	if err := answerHijacked(conn, r, kind); err != nil {
 		hangUp()
 	}
 	if e.asked.AttachStdin {
@@ -181,6 +177,16 @@ func (s *server) attach(w http.ResponseWriter, r *http.Request, e *execution, ru
 		}
 	}
 	return nil
+}
+
+// answerHijacked writes the header of an answer to a connection that was taken over. kind is the media type of the stream.
+func answerHijacked(conn io.Writer, r *http.Request, kind string) error {
+	status := "200 OK"
+	if r.Header.Get("Upgrade") != "" {
+		status = "101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp"
+	}
+	_, err := fmt.Fprintf(conn, "HTTP/1.1 %s\r\nContent-Type: %s\r\nApi-Version: %s\r\n\r\n", status, kind, apiVersion)
+	return err
 }
 
 // finish waits for a command, and stores its exit code. A failure goes to stderr, and never has the code 0.

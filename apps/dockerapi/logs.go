@@ -1,7 +1,6 @@
 package dockerapi
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -39,11 +38,11 @@ func (s *server) logs(w http.ResponseWriter, r *http.Request, c *instance) error
 	} else if !until.IsZero() {
 		query.Del("follow")
 	}
-	answer, err := s.cluster.open(ctx, http.MethodGet, dockerwire.LogPath(c.Namespace, c.Pod.Name)+"?"+query.Encode(), nil)
+	log, err := s.openLog(ctx, c, query)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
+	defer log.Close()
 	stream := func(name string, number byte) *entries {
 		e := &entries{to: dockerwire.Frames{To: w, Stream: number}, since: since, until: until, timestamps: isSet(r, "timestamps")}
 		if !isSet(r, name) {
@@ -56,13 +55,8 @@ func (s *server) logs(w http.ResponseWriter, r *http.Request, c *instance) error
 	if w.Header().Set("Content-Type", dockerwire.Multiplexed); c.Spec.TTY {
 		w.Header().Set("Content-Type", dockerwire.Raw)
 	}
-	from, stdout, stderr := flushing{answer.Body, w}, stream("stdout", dockerwire.Stdout), stream("stderr", dockerwire.Stderr)
-	if answer.Header.Get("Content-Type") == dockerwire.Multiplexed {
-		_, err = stdcopy.StdCopy(stdout, stderr, from)
-	} else { // of a peer that does not tell the streams apart
-		err = copyLines(stdout, from)
-	}
-	if ctx.Err() != nil {
+	stdout, stderr := stream("stdout", dockerwire.Stdout), stream("stderr", dockerwire.Stderr)
+	if _, err = stdcopy.StdCopy(stdout, stderr, flushing{log, w}); ctx.Err() != nil {
 		err = nil
 	}
 	return errors.Join(err, stdout.flush(), stderr.flush())
@@ -79,22 +73,6 @@ func (f flushing) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	return f.from.Read(p)
-}
-
-func copyLines(to io.Writer, from io.Reader) error {
-	for lines := bufio.NewReader(from); ; {
-		line, err := lines.ReadSlice('\n')
-		if len(line) > 0 {
-			if _, err := to.Write(line); err != nil {
-				return err
-			}
-		}
-		if errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
-			return err
-		}
-	}
 }
 
 // maxMessage is the length at which Docker sends a part of a line.
@@ -151,7 +129,7 @@ func (e *entries) flush() error {
 }
 
 func logQuery(r *http.Request, c *instance, since time.Time) (url.Values, error) {
-	query := url.Values{"container": {c.Spec.Name}, "timestamps": {"true"}, "follow": {fmt.Sprint(isSet(r, "follow"))}}
+	query := url.Values{"timestamps": {"true"}, "follow": {fmt.Sprint(isSet(r, "follow"))}}
 	if since.IsZero() {
 		since = time.Unix(0, 0).UTC() // without a time, the API gives the last run only
 	}

@@ -31,7 +31,6 @@ const (
 // Engine is what outlasts a request, for all callers. It holds nothing while it is not used.
 type Engine struct {
 	log   *slog.Logger
-	cpu   counters
 	execs execs
 }
 
@@ -74,6 +73,7 @@ func (s *server) routes() map[string]handler {
 		"GET /containers/{id}/json":     s.on(s.inspectContainer),
 		"GET /containers/{id}/logs":     s.on(s.logs),
 		"GET /containers/{id}/stats":    s.on(s.stats),
+		"POST /containers/{id}/attach":  s.on(s.attachOutput),
 		"POST /containers/{id}/wait":    s.on(s.wait),
 		"POST /containers/{id}/restart": s.act(carried.SocketRestartRole, s.order(podoptions.VerbRestart)),
 		"POST /containers/{id}/start":   s.act(carried.SocketStartStopRole, s.order(podoptions.VerbStart)),

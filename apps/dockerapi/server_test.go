@@ -64,6 +64,11 @@ func (a *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(dockerwire.Frames{To: w, Stream: dockerwire.Stdout}, "1970-01-01T00:00:01.7Z tw")
 		fmt.Fprint(dockerwire.Frames{To: w, Stream: dockerwire.Stdout}, "o")
 		return
+	case verb == "stats":
+		for n := 1; n <= 2; n++ {
+			fmt.Fprintf(w, `{"read": "1970-01-01T00:00:0%dZ", "cpu_stats": {"cpu_usage": {"total_usage": %[1]d}}}`, n)
+		}
+		return
 	case verb != "" && !slices.Contains(a.allowed, verb), strings.HasPrefix(path, "/api/v1/namespaces/other/"):
 		w.WriteHeader(http.StatusForbidden)
 	case verb == "exec":
@@ -142,7 +147,9 @@ func TestRequests(t *testing.T) {
 		"GET /containers/www/logs?stdout=1&until=253402300799":   "200 [^n]*tw.*o$",
 		"GET /containers/www/logs?stdout=1&timestamps=1":         "200 \x01\x00{6}.1970-01-01T00:00:01.700000000Z two$",
 		"GET /containers/www/logs?stdout=1&since=yesterday":      "400 .*Unix time",
-		"GET /containers/shop-web-1/stats?stream=0":              "200 .*system_cpu_usage",
+		"GET /containers/shop-web-1/stats?stream=0":              `200 .*"cpu_stats":{"cpu_usage":{"total_usage":2}.*"precpu_stats":{"cpu_usage":{"total_usage":1}`,
+		"GET /containers/www/stats?stream=0&one-shot=1":          `200 .*"cpu_stats":{"cpu_usage":{"total_usage":1}.*"preread":"0001`,
+		"GET /containers/www/stats?one-shot=1":                   "400",
 		"GET /events?until=1":                                    "200 $",
 		"GET /networks/bridge":                                   "200 .*shop-web-1",
 		"GET /images/web/json":                                   "200 .*library/web",

@@ -1,106 +1,92 @@
 package dockerapi
 
 import (
-	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
-	"maps"
+	"io"
+	"iter"
 	"net/http"
-	"runtime"
-	"sync"
 	"time"
 
-	docker "github.com/moby/moby/api/types/container"
-	v1 "k8s.io/api/core/v1"
-
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 	"github.com/rundigitalplatform/rookery/internal/backoff"
 )
 
-// usageEvery is how often a stream of stats asks the cluster. In between it repeats the rates.
-const usageEvery = 10 * time.Second
+// statistics is an answer of `docker stats`: a sample, and the CPU time of the sample before it.
+type statistics struct {
+	ID     string `json:"id"`
+	Name   string `json:"name"`
+	OSType string `json:"os_type"`
+	dockerwire.Sample
+	PreRead time.Time           `json:"preread"`
+	PreCPU  dockerwire.CPUStats `json:"precpu_stats"`
+}
 
-// stats has CPU and memory. The cluster knows the rate of CPU time, and clients want counters, so those are summed up
-// here.
+// stats sends a sample each second. Without a stream it sends the second sample, from which a client can compute a rate,
+// or with one-shot the first.
 func (s *server) stats(w http.ResponseWriter, r *http.Request, c *instance) error {
-	memory, err := machineMemory()
-	if err != nil {
-		return err
+	stream, oneShot := r.FormValue("stream") == "" || isSet(r, "stream"), isSet(r, "one-shot")
+	if stream && oneShot {
+		return fail(http.StatusBadRequest, "cannot have stream=true and one-shot=true")
 	}
-	var usage v1.ResourceList
-	for asked := (time.Time{}); ; {
-		if now := time.Now().Truncate(usageEvery); !now.Equal(asked) {
-			if c, usage, err = s.usage(r.Context(), c); codeOf(err) == http.StatusNotFound {
-				return nil // the container is gone
-			} else if err != nil {
-				return err
-			}
-			asked = now
+	now := statistics{ID: c.ID, Name: "/" + c.Name, OSType: "linux"}
+	for sample, err := range s.samples(r.Context(), c) {
+		if err != nil {
+			return err
 		}
-		stats := docker.StatsResponse{ID: c.ID, Name: "/" + c.Name, OSType: "linux", Read: time.Now()}
-		stats.PreRead = stats.Read.Add(-time.Second)
-		stats.PreCPUStats, stats.CPUStats = s.cpu.count(c.ID, usage.Cpu().AsApproximateFloat64())
-		stats.MemoryStats = docker.MemoryStats{
-			Usage: uint64(usage.Memory().Value()), Limit: uint64(cmp.Or(c.Spec.Resources.Limits.Memory().Value(), memory)),
-			Stats: map[string]uint64{"inactive_file": 0}, // clients subtract it
+		now.PreRead, now.PreCPU, now.Sample = now.Read, now.CPU, sample
+		if !stream && !oneShot && now.PreRead.IsZero() && !now.Read.IsZero() {
+			continue
 		}
-		err := errors.Join(send(w, stats), flush(w))
-		if err != nil || r.FormValue("stream") != "" && !isSet(r, "stream") || !backoff.Sleep(r.Context(), time.Second) {
+		if err := errors.Join(send(w, now), flush(w)); err != nil || !stream {
 			return err
 		}
 	}
+	return nil
 }
 
-// usage is empty for a container that does not run, or has not been measured yet. Then it looks whether the container
-// has another pod, and returns it as it is now.
-func (s *server) usage(ctx context.Context, c *instance) (*instance, v1.ResourceList, error) {
-	var metrics struct {
-		Containers []struct {
-			Name  string
-			Usage v1.ResourceList
+// samples follows a container from run to run, until it is removed. Between two runs it yields zero samples.
+func (s *server) samples(ctx context.Context, c *instance) iter.Seq2[dockerwire.Sample, error] {
+	return func(yield func(dockerwire.Sample, error) bool) {
+		for {
+			if c.Up() && !c.Unreachable {
+				for sample, err := range s.cluster.samplesOfRun(ctx, c) {
+					if !yield(sample, err) || err != nil {
+						return
+					}
+				}
+			}
+			if ctx.Err() != nil || !yield(dockerwire.Sample{}, nil) || !backoff.Sleep(ctx, dockerwire.SampleInterval) {
+				return
+			}
+			var err error
+			if c, err = s.find(ctx, c.ID); err != nil {
+				if codeOf(err) != http.StatusNotFound {
+					yield(dockerwire.Sample{}, err)
+				}
+				return
+			}
 		}
 	}
-	if c.Pod != nil {
-		path := "/apis/metrics.k8s.io/v1beta1/namespaces/" + c.Namespace + "/pods/" + c.Pod.Name
-		if err := s.cluster.call(ctx, http.MethodGet, path, nil, &metrics); err != nil && codeOf(err) != http.StatusNotFound {
-			return nil, nil, err
+}
+
+// samplesOfRun yields the samples that a container's peer sends.
+func (c Caller) samplesOfRun(ctx context.Context, of *instance) iter.Seq2[dockerwire.Sample, error] {
+	return func(yield func(dockerwire.Sample, error) bool) {
+		answer, err := c.open(ctx, http.MethodGet, dockerwire.StatsPath(of.Namespace, of.Pod.Name)+"?container="+of.Spec.Name, nil)
+		if err != nil {
+			if codeOf(err) != http.StatusNotFound { // else the pod is gone
+				yield(dockerwire.Sample{}, err)
+			}
+			return
+		}
+		defer answer.Body.Close()
+		for from := json.NewDecoder(answer.Body); ; {
+			var sample dockerwire.Sample
+			if err := from.Decode(&sample); errors.Is(err, io.EOF) || !yield(sample, err) || err != nil {
+				return
+			}
 		}
 	}
-	for _, m := range metrics.Containers {
-		if m.Name == c.Spec.Name {
-			return c, m.Usage, nil
-		}
-	}
-	c, err := s.find(ctx, c.ID)
-	return c, nil, err
-}
-
-// counters keeps CPU time by container, for clients that compare the answers of two requests.
-type counters struct {
-	mu  sync.Mutex
-	all map[string]counter
-}
-
-type counter struct {
-	docker.CPUStats
-	at time.Time
-}
-
-// count adds the time since its last call, at a rate in cores.
-func (m *counters) count(id string, cores float64) (before, after docker.CPUStats) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.all == nil {
-		m.all = map[string]counter{}
-	}
-	now := time.Now()
-	maps.DeleteFunc(m.all, func(_ string, c counter) bool { return now.Sub(c.at) > time.Hour })
-	last, known := m.all[id]
-	if !known {
-		last.at, last.OnlineCPUs = now.Add(-time.Second), uint32(runtime.NumCPU())
-	}
-	after, passed := last.CPUStats, now.Sub(last.at)
-	after.CPUUsage.TotalUsage += uint64(cores * float64(passed))
-	after.SystemUsage += uint64(passed) * uint64(after.OnlineCPUs)
-	m.all[id] = counter{after, now}
-	return last.CPUStats, after
 }

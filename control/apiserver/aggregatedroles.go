@@ -22,6 +22,7 @@ func aggregatedRoles() []rbacv1.ClusterRole {
 	}
 	return []rbacv1.ClusterRole{
 		role("view", rule(read, snapshots, "volumesnapshots"),
+			rule([]string{"get"}, "", "pods/stats"),
 			rule(read, "rookery.io", "checkpoints"),
 			rule(read, "delivery.rookery.io", "sources"),
 			rule(read, gateways, "gateways", "listenersets", "httproutes", "grpcroutes", "tlsroutes", "backendtlspolicies", "referencegrants")),

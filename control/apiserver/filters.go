@@ -61,7 +61,7 @@ func longRunning(_ *http.Request, i *request.RequestInfo) bool {
 	case !i.IsResourceRequest:
 		return false
 	}
-	return slices.Contains([]string{"exec", "attach", "log", "portforward", "proxy", "commit"}, i.Subresource)
+	return slices.Contains([]string{"exec", "attach", "log", "portforward", "proxy", "commit", "stats"}, i.Subresource)
 }
 
 func (s *Server) withPanicRecovery(h http.Handler) http.Handler {
@@ -138,7 +138,7 @@ func (s *Server) withBodyLimit(h http.Handler) http.Handler {
 		case !longRunning(r, info):
 			// One byte more, so that the registries' own limit answers first, with a Status.
 			r.Body = http.MaxBytesReader(w, r.Body, s.cfg.MaxBodyBytes+1)
-		case info.Verb == "watch" || info.Subresource == "log":
+		case info.Verb == "watch" || info.Subresource == "log" || info.Subresource == "stats":
 			c := http.NewResponseController(w)
 			s.noDeadline(c.SetReadDeadline(time.Now().Add(s.cfg.RequestTimeout)))
 			_, err := io.Copy(io.Discard, http.MaxBytesReader(w, r.Body, s.cfg.MaxBodyBytes))

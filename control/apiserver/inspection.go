@@ -21,8 +21,8 @@ import (
 	"github.com/rundigitalplatform/rookery/api/dockerwire"
 )
 
-// inspection serves a container's processes, its log with the streams apart, and an image of it, as subresources of
-// pods. It passes authorized requests on to the pod's peer.
+// inspection serves a container's processes, its counters, its log with the streams apart, and an image of it, as
+// subresources of pods. It passes authorized requests on to the pod's peer.
 type inspection struct {
 	// Client has the server's own rights.
 	Client kubernetes.Interface
@@ -38,6 +38,9 @@ type inspection struct {
 func (s inspection) Register(mux *http.ServeMux) {
 	mux.HandleFunc("GET "+dockerwire.TopPath("{namespace}", "{pod}"), func(w http.ResponseWriter, r *http.Request) {
 		s.relay(w, r, "/top", nil)
+	})
+	mux.HandleFunc("GET "+dockerwire.StatsPath("{namespace}", "{pod}"), func(w http.ResponseWriter, r *http.Request) {
+		s.relay(w, r, "/counters", nil)
 	})
 	mux.HandleFunc("POST "+dockerwire.CommitPath("{namespace}", "{pod}"), func(w http.ResponseWriter, r *http.Request) {
 		switch caller, known := request.UserFrom(r.Context()); {

@@ -19,8 +19,7 @@ func socketRoles() []rbacv1.ClusterRole {
 			rbac.NewRule("get").Groups("").Resources("secrets").Names(carried.LabelsSecret).RuleOrDie(),
 			rbac.NewRule("list").Groups("apps").Resources("deployments", "replicasets", "daemonsets").RuleOrDie(),
 			rbac.NewRule("list").Groups("batch").Resources("jobs").RuleOrDie(),
-			rbac.NewRule("get").Groups("").Resources("pods/log").RuleOrDie(),
-			rbac.NewRule("get").Groups("metrics.k8s.io").Resources("pods").RuleOrDie(),
+			rbac.NewRule("get").Groups("").Resources("pods/log", "pods/stats").RuleOrDie(),
 			rbac.NewRule("create").Groups("").Resources("events").RuleOrDie(),
 		}},
 		{ObjectMeta: metav1.ObjectMeta{Name: carried.SocketRestartRole}, Rules: []rbacv1.PolicyRule{

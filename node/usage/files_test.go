@@ -3,6 +3,7 @@ package usage
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"net/http/httptest"
 	"os"
@@ -26,9 +27,9 @@ func TestSummary(t *testing.T) {
 		s := NewSampler(func(context.Context) (*Sample, error) {
 			now := time.Now()
 			return &Sample{
-				Node: Counter{At: now, CPU: time.Since(start), Memory: 1 << 30}, Network: []Interface{{Name: "wlan0", Received: 1}, {Name: "eth0", Received: 7, Sent: 8, ReceiveErrors: 1}},
+				Node: Counter{At: now, CPU: time.Since(start), Memory: 1 << 30}, Network: []Interface{{Name: "wlan0", RxBytes: 1}, {Name: "eth0", RxBytes: 7, TxBytes: 8, RxErrors: 1}},
 				Pods: []Pod{{
-					Namespace: "ns", Name: "a", UID: "u1", Started: start, Network: []Interface{{Name: "eth0", Received: 5, Sent: 6, SendErrors: 2}},
+					Namespace: "ns", Name: "a", UID: "u1", Started: start, Network: []Interface{{Name: "eth0", RxBytes: 5, TxBytes: 6, TxErrors: 2}},
 					Containers: []Container{
 						{Counter: Counter{At: now, CPU: time.Second, Memory: 1 << 20, Processes: 3}, ID: "id1", Name: "web", Started: start},
 						{Counter: Counter{At: now, CPU: time.Second, Memory: 1 << 20, Processes: 2}, ID: "id2", Name: "side", Started: start},
@@ -92,8 +93,8 @@ func TestCAdvisor(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	s := NewSampler(func(context.Context) (*Sample, error) {
 		return &Sample{
-			Node: Counter{CPU: time.Minute, Memory: 1 << 30}, Cores: 4, Memory: 2 << 30, Network: []Interface{{Name: "wlan0", Received: 1}},
-			Pods: []Pod{{Namespace: "ns", Name: "a", Sandbox: "f00d", Network: []Interface{{Name: "eth0", Received: 5, Sent: 6}}, Containers: []Container{{
+			Node: Counter{CPU: time.Minute, Memory: 1 << 30}, Cores: 4, Memory: 2 << 30, Network: []Interface{{Name: "wlan0", RxBytes: 1}},
+			Pods: []Pod{{Namespace: "ns", Name: "a", Sandbox: "f00d", Network: []Interface{{Name: "eth0", RxBytes: 5, TxBytes: 6}}, Containers: []Container{{
 				Counter: Counter{At: now, CPU: time.Second, Memory: 2048, MemoryTotal: 4096, Anonymous: 1024, Cached: 3072, Periods: 10, Throttled: 3, Processes: 2},
 				ID:      "1d", Name: "web", Image: "localhost/web:1", Started: now,
 			}}}},
@@ -130,7 +131,7 @@ func TestNetwork(t *testing.T) {
 	}
 	write("  eth0:1000 2 3 4 5 6 7 8 9000 10 11 12 13 14 15 16\n")
 	have, err := Network(dir, "77")
-	if err != nil || len(have) != 1 || have[0] != (Interface{"eth0", 1000, 3, 9000, 11}) {
+	if err != nil || len(have) != 1 || fmt.Sprint(have[0]) != "{eth0 {1000 2 3 4 9000 10 11 12}}" {
 		t.Errorf("have %+v, %v", have, err)
 	}
 	write("eth0: x 2 3 4 5 6 7 8 9000 10 11 12 13 14 15 16\n")

@@ -17,34 +17,34 @@ const ticks = 100
 func Machine(proc string) (Counter, error) {
 	c := Counter{At: time.Now()}
 	var err error
-	if c.CPU, err = cpuTime(filepath.Join(proc, "stat")); err != nil {
+	if c.CPU, _, err = CPUTime(proc); err != nil {
 		return Counter{}, err
 	}
 	c.Memory, err = workingSet(filepath.Join(proc, "meminfo"))
 	return c, err
 }
 
-// cpuTime is what all CPUs were busy. See proc(5): user, nice, system, idle, iowait,
-// irq, softirq; what a hypervisor took away comes after, guests are in user.
-func cpuTime(path string) (time.Duration, error) {
+// CPUTime returns how long all CPUs have been busy, and how long idle. The fields of /proc/stat are user, nice, system,
+// idle, iowait, irq and softirq; see proc(5). Time that a hypervisor has taken counts as neither.
+func CPUTime(proc string) (busy, idle time.Duration, _ error) {
+	path := filepath.Join(proc, "stat")
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return 0, fmt.Errorf("read CPU time: %w", err)
+		return 0, 0, fmt.Errorf("read CPU time: %w", err)
 	}
 	line, _, _ := bytes.Cut(data, []byte("\n"))
 	fields := strings.Fields(string(line))
 	if len(fields) < 8 || fields[0] != "cpu" {
-		return 0, fmt.Errorf("read CPU time: the first line of %s is %q", path, line)
+		return 0, 0, fmt.Errorf("read CPU time: the first line of %s is %q", path, line)
 	}
-	var busy int64
-	for _, i := range []int{1, 2, 3, 6, 7} {
-		n, err := strconv.ParseInt(fields[i], 10, 64)
+	for i, sum := range []*time.Duration{&busy, &busy, &busy, &idle, &idle, &busy, &busy} {
+		n, err := strconv.ParseInt(fields[i+1], 10, 64)
 		if err != nil {
-			return 0, fmt.Errorf("read CPU time: %s: %w", path, err)
+			return 0, 0, fmt.Errorf("read CPU time: %s: %w", path, err)
 		}
-		busy += n
+		*sum += time.Duration(n) * (time.Second / ticks)
 	}
-	return time.Duration(busy) * (time.Second / ticks), nil
+	return busy, idle, nil
 }
 
 // workingSet is memory in use without the cache of files that can be dropped at once,

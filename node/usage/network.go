@@ -12,13 +12,14 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	stats "k8s.io/kubelet/pkg/apis/stats/v1alpha1"
+
+	"github.com/rundigitalplatform/rookery/api/dockerwire"
 )
 
-// Interface is what went through a network interface since it is there, in bytes and
-// failed packets.
+// Interface has the counters of a network interface, since it was created.
 type Interface struct {
-	Name                                      string
-	Received, ReceiveErrors, Sent, SendErrors uint64
+	Name string
+	dockerwire.NetworkStats
 }
 
 // Network reads the interfaces of a network namespace from a process in it, under proc,
@@ -37,7 +38,10 @@ func Network(proc, pid string) ([]Interface, error) {
 			continue
 		}
 		i := Interface{Name: name}
-		for at, to := range map[int]*uint64{0: &i.Received, 2: &i.ReceiveErrors, 8: &i.Sent, 10: &i.SendErrors} {
+		for at, to := range map[int]*uint64{
+			0: &i.RxBytes, 1: &i.RxPackets, 2: &i.RxErrors, 3: &i.RxDropped,
+			8: &i.TxBytes, 9: &i.TxPackets, 10: &i.TxErrors, 11: &i.TxDropped,
+		} {
 			if *to, err = strconv.ParseUint(fields[at], 10, 64); err != nil {
 				return nil, fmt.Errorf("read network counters of %s: %w", name, err)
 			}
@@ -55,7 +59,7 @@ func network(at time.Time, list []Interface) *stats.NetworkStats {
 	}
 	out := &stats.NetworkStats{Time: metav1.NewTime(at)}
 	for _, i := range list {
-		one := stats.InterfaceStats{Name: i.Name, RxBytes: new(i.Received), RxErrors: new(i.ReceiveErrors), TxBytes: new(i.Sent), TxErrors: new(i.SendErrors)}
+		one := stats.InterfaceStats{Name: i.Name, RxBytes: new(i.RxBytes), RxErrors: new(i.RxErrors), TxBytes: new(i.TxBytes), TxErrors: new(i.TxErrors)}
 		if out.Name == "" || i.Name == "eth0" {
 			out.InterfaceStats = one
 		}

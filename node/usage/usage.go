@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metrics "k8s.io/metrics/pkg/apis/metrics/v1beta1"
+
+	"github.com/rundigitalplatform/rookery/runtime"
 )
 
 // Counter is what something has used so far.
@@ -25,6 +27,7 @@ type Counter struct {
 	Periods, Throttled             int64
 	// Processes and threads now; 0: not known.
 	Processes int64
+	Transfers []runtime.Transfer
 }
 
 // Container is a running container's counter.

@@ -35,11 +35,16 @@ type cgroups struct {
 
 // where has a path for each controller: of the control group that a sandbox's infra container
 // has, or would have. That of another container of the sandbox has the same path but for the id.
-type where struct{ spent, memory, cpu, pids, freezer string } // spent is cpuacct; the others may be empty
+type where struct{ spent, memory, cpu, pids, freezer, io string } // spent is cpuacct; the others may be empty
+
+// everywhere has the same path for all controllers.
+func everywhere(path string) where { return where{path, path, path, path, path, path} }
 
 // set notes the path of the controllers that are in the list.
 func (w *where) set(controllers []string, path string) {
-	for name, to := range map[string]*string{"cpuacct": &w.spent, "memory": &w.memory, "cpu": &w.cpu, "pids": &w.pids, "freezer": &w.freezer} {
+	for name, to := range map[string]*string{
+		"cpuacct": &w.spent, "memory": &w.memory, "cpu": &w.cpu, "pids": &w.pids, "freezer": &w.freezer, "blkio": &w.io,
+	} {
 		if slices.Contains(controllers, name) {
 			*to = path
 		}
@@ -72,7 +77,7 @@ func findCgroups(proc string) (*cgroups, error) {
 		if unified == "" {
 			return nil, errors.New("find control groups: neither version 1 with cpuacct nor version 2 is mounted; mount /sys/fs/cgroup as systemd does")
 		}
-		g.v2, g.mounts = true, where{unified, unified, unified, unified, unified}
+		g.v2, g.mounts = true, everywhere(unified)
 	}
 	g.unenforced = g.findUnenforced()
 	return g, nil
@@ -101,7 +106,7 @@ func (g *cgroups) ofSandbox(s runtime.Sandbox) (where, error) {
 		case !g.v2:
 			w.set(strings.Split(fields[1], ","), fields[2])
 		case fields[0] == "0":
-			w = where{fields[2], fields[2], fields[2], fields[2], fields[2]}
+			w = everywhere(fields[2])
 		}
 	}
 	if !g.container.MatchString(w.spent) || !g.unenforced.Memory && !g.container.MatchString(w.memory) {
@@ -125,7 +130,7 @@ func (g *cgroups) of(mount, infra, id string) string {
 
 func (g *cgroups) read(at where, id string) (runtime.Usage, error) {
 	out := runtime.Usage{At: time.Now()}
-	err := errors.Join(g.readCPU(&out, at, id), g.readMemory(&out, at, id))
+	err := errors.Join(g.readCPU(&out, at, id), g.readMemory(&out, at, id), g.readTransfers(&out, at, id))
 	if err == nil && g.v2 && g.unenforced.Processes {
 		var threads []string
 		threads, err = members(g.of(g.mounts.pids, at.pids, id), "cgroup.threads")

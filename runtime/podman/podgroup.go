@@ -81,8 +81,7 @@ func (g *cgroups) delegate() error {
 func (g *cgroups) ofPinned(podID string) (where, error) {
 	for group, suffix := range map[string]string{cgroupfsGroup(podID): "", systemdGroup(podID): ".scope"} {
 		if _, err := os.Stat(g.mounts.spent + group); err == nil {
-			at := group + "/libpod-" + podID + suffix
-			return where{at, at, at, at, at}, nil
+			return everywhere(group + "/libpod-" + podID + suffix), nil
 		}
 	}
 	return where{}, errNoGroup

@@ -29,8 +29,14 @@ func tryDockerOnAPeer(t *testing.T) {
 		{`docker pause $c >/dev/null; docker inspect -f '{{.State.Status}}' $c; docker unpause $c`, "paused\nsock-my_web-1"},
 		{`id=$(docker ps -qf name=$c); docker stop -t 0 $c >/dev/null; docker wait $c; docker start $id >/dev/null;
 			docker exec $c cat /copy/a`, "137\nx"},
+		{`docker stop -t 0 $c >/dev/null; docker start -a $c >got 2>/dev/null & timeout 60 sh -c 'until [ -s got ]; do sleep .1; done'
+			docker stop -t 0 $c >/dev/null; wait $!; echo $? $(cat got); docker start $c >/dev/null`, "137 out"},
+		{`docker attach $c >got & timeout 60 sh -c "until [ -s got ]; do docker exec $c sh -c 'echo later >/proc/1/fd/1'; done"
+			docker restart -t 0 $c >/dev/null; wait; sort -u got`, "later"},
+		{`docker exec $c sh -c 'timeout 20 yes >/dev/null 2>&1 &'; docker stats --no-stream --format '{{.CPUPerc}} {{.NetIO}} {{.PIDs}}' $c |
+			grep -cE '^[1-9][0-9.]*% [0-9.]+k?B / [1-9][0-9.]*k?B [2-9]$'; docker exec $c killall yes`, "1"},
 		{asViewer + `docker ps --format '{{.Names}}' | grep -c neighbour; docker inspect -f '{{.Config.Env}}' $c;
-			docker exec $c true 2>&1 | grep -o pods/exec`, "0\n[]\npods/exec"},
+			docker exec $c true 2>&1 | grep -o pods/exec; docker stats --no-stream $c | grep -c 'iB / [1-9]'`, "0\n[]\npods/exec\n1"},
 	} {
 		out, err := cluster.Run(t.Context(), "h3", "env", "-C", dir, "sh", "-c", start+step[0], bin)
 		if strings.TrimSpace(out) != step[1] {

@@ -21,17 +21,18 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
-// statsEvery is how often `stats` prints. The peers measure less often still.
-const statsEvery = 5 * time.Second
+// statsPause is the time between two tables of `stats`. Measuring takes another second.
+const statsPause = time.Second
 
-// statsRow has Docker's fields. The cluster does not measure the last three.
+// statsRow has Docker's fields.
 type statsRow struct{ Container, ID, Name, CPUPerc, MemUsage, MemPerc, NetIO, BlockIO, PIDs string }
 
 func statsCommand(s *session) *cobra.Command {
 	var all, once, whole bool
 	var format string
 	c := &cobra.Command{
-		Use: "stats [SERVICE...]", Short: "Show the processor time and memory that the containers use", Args: cobra.ArbitraryArgs,
+		Use:   "stats [SERVICE...]",
+		Short: "Show what the containers use of processors, memory, network and disks", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose stats --no-stream",
 	}
 	f := c.Flags()
@@ -49,8 +50,8 @@ func statsCommand(s *session) *cobra.Command {
 			if !once && cli.IsTerminal(s.Out) {
 				fmt.Fprint(s.Out, "\033[H\033[2J")
 			}
-			err = printRows(s.Out, format, rows, "{{.ID}}\t{{.Name}}\t{{.CPUPerc}}\t{{.MemUsage}}\t{{.MemPerc}}")
-			if once || err == nil && !backoff.Sleep(c.Context(), statsEvery) {
+			err = printRows(s.Out, format, rows, "{{.ID}}\t{{.Name}}\t{{.CPUPerc}}\t{{.MemUsage}}\t{{.MemPerc}}\t{{.NetIO}}\t{{.BlockIO}}\t{{.PIDs}}")
+			if once || err == nil && !backoff.Sleep(c.Context(), statsPause) {
 				break
 			}
 		}
@@ -66,7 +67,7 @@ func (e engine) stats(ctx context.Context, all, wholeIDs bool) ([]statsRow, erro
 	}
 	rows := make([]statsRow, len(containers))
 	var g errgroup.Group
-	g.SetLimit(4)
+	g.SetLimit(64) // each request waits for a second sample
 	for i, c := range containers {
 		g.Go(func() error {
 			var stats container.StatsResponse
@@ -86,11 +87,24 @@ func (e engine) stats(ctx context.Context, all, wholeIDs bool) ([]statsRow, erro
 
 func statsRowOf(s container.StatsResponse) statsRow {
 	percent := func(part, of uint64) string { return fmt.Sprintf("%.2f%%", 100*float64(part)/float64(max(of, 1))) }
-	now, before, memory := s.CPUStats, s.PreCPUStats, s.MemoryStats
+	pair := func(a, b uint64) string {
+		return units.HumanSizeWithPrecision(float64(a), 3) + " / " + units.HumanSizeWithPrecision(float64(b), 3)
+	}
+	var received, sent uint64
+	for _, n := range s.Networks {
+		received, sent = received+n.RxBytes, sent+n.TxBytes
+	}
+	disk := map[string]uint64{}
+	for _, e := range s.BlkioStats.IoServiceBytesRecursive {
+		disk[e.Op] += e.Value
+	}
+	now, before, used := s.CPUStats, s.PreCPUStats, s.MemoryStats.Usage-s.MemoryStats.Stats["inactive_file"]
+	spent := max(now.CPUUsage.TotalUsage, before.CPUUsage.TotalUsage) - before.CPUUsage.TotalUsage // 0 if it has just ended
 	return statsRow{
-		Container: s.ID, ID: s.ID, Name: strings.TrimPrefix(s.Name, "/"), NetIO: "--", BlockIO: "--", PIDs: "--",
-		CPUPerc:  percent((now.CPUUsage.TotalUsage-before.CPUUsage.TotalUsage)*uint64(now.OnlineCPUs), now.SystemUsage-before.SystemUsage),
-		MemUsage: units.BytesSize(float64(memory.Usage)) + " / " + units.BytesSize(float64(memory.Limit)),
-		MemPerc:  percent(memory.Usage, memory.Limit),
+		Container: s.ID, ID: s.ID, Name: strings.TrimPrefix(s.Name, "/"),
+		CPUPerc:  percent(spent*uint64(now.OnlineCPUs), now.SystemUsage-before.SystemUsage),
+		MemUsage: units.BytesSize(float64(used)) + " / " + units.BytesSize(float64(s.MemoryStats.Limit)),
+		MemPerc:  percent(used, s.MemoryStats.Limit),
+		NetIO:    pair(received, sent), BlockIO: pair(disk["read"], disk["write"]), PIDs: fmt.Sprint(s.PidsStats.Current),
 	}
 }

@@ -73,6 +73,7 @@ func headings[T any]() map[string]string {
 	}
 	titles["RunningFor"], titles["ContainerName"] = "CREATED", "CONTAINER"
 	titles["CPUPerc"], titles["MemUsage"], titles["MemPerc"] = "CPU %", "MEM USAGE / LIMIT", "MEM %"
+	titles["NetIO"], titles["BlockIO"] = "NET I/O", "BLOCK I/O"
 	return titles
 }
 
