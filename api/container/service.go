@@ -57,6 +57,10 @@ func (s Service) State() (_ ServiceState, reason string) {
 		return state, reason
 	}
 	switch halted := s.count(Container.Halted); {
+	case len(s.Containers) == 0 && s.Workload.Kind == kindDaemonSet && !s.Workload.View.Observed:
+		return ServiceStarting, ""
+	case len(s.Containers) == 0 && s.Workload.Kind == kindDaemonSet:
+		return ServiceBlocked, "no peer meets its constraints"
 	case s.has(func(c Container) bool { return c.Order.Stops() && c.Up() }):
 		return ServiceStopping, ""
 	case halted == len(s.Containers) && s.has(func(c Container) bool { return c.Order == podoptions.VerbPause }):

@@ -55,6 +55,7 @@ func TestTheStateOfAService(t *testing.T) {
 		{one, []*v1.Pod{podWith(t, "", creating, blocked)}, "blocked no image [start stop]"},
 		{deployment(1, "", `conditions: [{type: ReplicaFailure, status: "True", message: quota}]`), nil, "blocked quota [stop]"},
 		{deployment(1, "", `conditions: [{type: Progressing, status: "False", message: undone}]`), []*v1.Pod{up()}, "update-failed undone [stop restart]"},
+		{parse[appsv1.DaemonSet](t, `{spec: {`+template+`}}`), nil, "blocked no peer meets its constraints []"},
 		{job("backoffLimit: 2", ""), []*v1.Pod{podWith(t, "", ended(1), "phase: Failed")}, "restarting p-app-1 exited with code 1 [start]"},
 		{job("backoffLimit: 0", gaveUp), []*v1.Pod{podWith(t, "", ended(1), "phase: Failed")}, "failed p-app-1 exited with code 1 [start]"},
 		{job("backoffLimit: 0", gaveUp), nil, "failed too often [start]"},

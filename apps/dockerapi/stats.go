@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"iter"
 	"net/http"
 	"time"
@@ -46,19 +45,23 @@ func (s *server) stats(w http.ResponseWriter, r *http.Request, c *instance) erro
 	return nil
 }
 
-// samples follows a container from run to run, until it is removed. Between two runs it yields zero samples.
+// idleSamples is how many zero samples are sent before a container that does not run is looked up again.
+const idleSamples = 5
+
+// samples follows a container from run to run, until it is removed. It yields zero samples while the container does not
+// run, or its peer does not answer.
 func (s *server) samples(ctx context.Context, c *instance) iter.Seq2[dockerwire.Sample, error] {
 	return func(yield func(dockerwire.Sample, error) bool) {
 		for {
-			if c.Up() && !c.Unreachable {
-				for sample, err := range s.cluster.samplesOfRun(ctx, c) {
-					if !yield(sample, err) || err != nil {
-						return
-					}
+			for sample, err := range s.cluster.samplesOfRun(ctx, c) {
+				if !yield(sample, err) || err != nil {
+					return
 				}
 			}
-			if ctx.Err() != nil || !yield(dockerwire.Sample{}, nil) || !backoff.Sleep(ctx, dockerwire.SampleInterval) {
-				return
+			for range idleSamples {
+				if ctx.Err() != nil || !yield(dockerwire.Sample{}, nil) || !backoff.Sleep(ctx, dockerwire.SampleInterval) {
+					return
+				}
 			}
 			var err error
 			if c, err = s.find(ctx, c.ID); err != nil {
@@ -71,12 +74,15 @@ func (s *server) samples(ctx context.Context, c *instance) iter.Seq2[dockerwire.
 	}
 }
 
-// samplesOfRun yields the samples that a container's peer sends.
+// samplesOfRun yields the samples that a container's peer sends, until the run or the connection ends.
 func (c Caller) samplesOfRun(ctx context.Context, of *instance) iter.Seq2[dockerwire.Sample, error] {
 	return func(yield func(dockerwire.Sample, error) bool) {
+		if !of.Up() || of.Unreachable {
+			return
+		}
 		answer, err := c.open(ctx, http.MethodGet, dockerwire.StatsPath(of.Namespace, of.Pod.Name)+"?container="+of.Spec.Name, nil)
 		if err != nil {
-			if codeOf(err) != http.StatusNotFound { // else the pod is gone
+			if code := codeOf(err); code != http.StatusNotFound && code != http.StatusServiceUnavailable {
 				yield(dockerwire.Sample{}, err)
 			}
 			return
@@ -84,7 +90,7 @@ func (c Caller) samplesOfRun(ctx context.Context, of *instance) iter.Seq2[docker
 		defer answer.Body.Close()
 		for from := json.NewDecoder(answer.Body); ; {
 			var sample dockerwire.Sample
-			if err := from.Decode(&sample); errors.Is(err, io.EOF) || !yield(sample, err) || err != nil {
+			if from.Decode(&sample) != nil || !yield(sample, nil) {
 				return
 			}
 		}

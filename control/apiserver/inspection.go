@@ -68,7 +68,10 @@ func (s inspection) relay(w http.ResponseWriter, r *http.Request, route string, 
 	}
 	defer answer.Body.Close()
 	w.Header().Set("Content-Type", answer.Header.Get("Content-Type"))
-	if _, err := io.Copy(flushwriter.Wrap(w), answer.Body); err != nil {
+	if err = http.NewResponseController(w).Flush(); err == nil { // the first byte of a stream may come much later
+		_, err = io.Copy(flushwriter.Wrap(w), answer.Body)
+	}
+	if err != nil {
 		panic(http.ErrAbortHandler) // so that the client does not take it for complete
 	}
 }

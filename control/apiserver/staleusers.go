@@ -59,7 +59,7 @@ func (s *Server) withCurrentSessions(h http.Handler) http.Handler {
 func onlyLooks(r *http.Request) bool {
 	info, ok := request.RequestInfoFrom(r.Context())
 	return ok && slices.Contains([]string{"get", "list", "watch"}, info.Verb) && info.Resource != "secrets" &&
-		slices.Contains([]string{"", "log", "status", "scale"}, info.Subresource)
+		slices.Contains([]string{"", "log", "stats", "status", "scale"}, info.Subresource)
 }
 
 func (s *Server) catchUp(ctx context.Context) error {

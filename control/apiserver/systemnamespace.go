@@ -42,5 +42,6 @@ func guardSystemNamespace(roles authorizer.RuleResolver, namespaces corelisters.
 
 // isView reports whether a request changes nothing, enters no pod and reads no Secret.
 func isView(a authorizer.Attributes) bool {
-	return a.IsReadOnly() && a.GetResource() != "secrets" && slices.Contains([]string{"", "status", "scale", "log"}, a.GetSubresource())
+	return a.IsReadOnly() && a.GetResource() != "secrets" &&
+		slices.Contains([]string{"", "status", "scale", "log", "stats"}, a.GetSubresource())
 }

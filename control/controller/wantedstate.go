@@ -80,7 +80,7 @@ func (r *orderRepairer) reconcile(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// missingOrders leaves out the start of a pod of an earlier template: `compose up` has removed the label for its successor.
+// missingOrders returns none for a pod of an earlier template. During an update, the label is that of the pod's successor.
 func (r *orderRepairer) missingOrders(pod *corev1.Pod) (all []missingOrder) {
 	if !isNumbered(pod) {
 		return nil
@@ -95,7 +95,7 @@ func (r *orderRepairer) missingOrders(pod *corev1.Pod) (all []missingOrder) {
 			continue
 		}
 		sets, _ := r.Apps().V1().ReplicaSets().Lister().ReplicaSets(pod.Namespace).List(labels.Everything()) // a cache cannot fail
-		if own, current := workloadhealth.WorkloadOf(workload).Owns(pod, sets); current || own && verb.Halts() {
+		if _, current := workloadhealth.WorkloadOf(workload).Owns(pod, sets); current {
 			all = append(all, missingOrder{pod.UID, c.Name, verb, podoptions.OrderOf(pod, c.Name).ID})
 		}
 	}

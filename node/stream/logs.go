@@ -63,6 +63,9 @@ func (s *server) sendLog(w http.ResponseWriter, r *http.Request, find func() (Co
 	if c.ID == "" {
 		return
 	}
+	if kind == dockerwire.Multiplexed && opts.Follow && c.Running {
+		_, _ = out.Write(nil) // sends the header: Docker's API waits for it, also if the container is silent
+	}
 	switch err := s.runtime.Logs(r.Context(), c.ID, opts, stdout, stderr); {
 	case r.Context().Err() != nil:
 		panic(http.ErrAbortHandler) // the client has gone, or the daemon is stopping

@@ -119,7 +119,7 @@ test("a Source's project can only be restarted and synced", { tag: "@soak" }, as
   await api("POST", `${routes}/sources`, { name: "site", spec: { git: { url: git.url } } });
   await admin.goto(`#/project/${namespace}/${namespace}/files`);
   await expect(admin.getByText(`It follows the Source ${namespace}/site`)).toBeVisible({ timeout: 60_000 });
-  await expect(admin.getByRole("main").getByRole("button")).toHaveText(["Restart", "Sync now"]);
+  await expect(admin.getByRole("main").getByRole("button")).toHaveText(["Restart", "Sync now", "Restart"]);
   await expect(api("POST", `${routes}/compose/down`, {})).rejects.toThrow("would take the change back");
   await button(admin, "Restart").click();
   await admin.getByRole("dialog").getByRole("button", { name: "Restart" }).click();

@@ -69,6 +69,9 @@ func (p *Project) WouldStart(ctx context.Context, scope Scope, verb podoptions.V
 		services = servicesOf(s.withRestarted(chosen))
 	}
 	for _, w := range inOrder(s.workloads) {
+		if (w.Stopped || w.Kind == kindJob) && w.runsAny(services) { // its new pod has all its services
+			services = append(services, w.serviceNames()...)
+		}
 		names = append(names, w.resting(services)...)
 	}
 	return names, nil

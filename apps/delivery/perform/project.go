@@ -40,7 +40,7 @@ type project struct {
 
 func (p *project) do(ctx context.Context, e errand.Errand) (outcome errand.Outcome, err error) {
 	record, err := p.record(ctx)
-	if err == nil && e.Verb != errand.Restart {
+	if err == nil && e.Verb != errand.Restart && e.Verb != errand.Start {
 		err = p.checkSource(ctx, record)
 	}
 	if err != nil {

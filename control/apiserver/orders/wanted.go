@@ -2,13 +2,14 @@ package orders
 
 import (
 	"context"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/api/compose"
 	"github.com/rundigitalplatform/rookery/api/podoptions"
 	"github.com/rundigitalplatform/rookery/api/replica"
 	"github.com/rundigitalplatform/rookery/api/workloads"
@@ -28,20 +29,23 @@ func (s Server) wantedStateOf(ctx context.Context, pod *v1.Pod, container string
 	if pod.Annotations[podoptions.Annotation] == "" {
 		return inPod{}, nil
 	}
-	number, err := s.numberOf(ctx, pod)
-	kind, name := workloads.Of(pod)
-	switch label := replica.HaltedLabel(container, number); kind {
-	case "Deployment":
-		return inLabel(s.Client.AppsV1().Deployments(pod.Namespace), name, label), err
-	case "DaemonSet":
-		return inLabel(s.Client.AppsV1().DaemonSets(pod.Namespace), name, label), err
-	case "Job":
-		return inLabel(s.Client.BatchV1().Jobs(pod.Namespace), name, label), err
+	r, err := s.replicaOf(ctx, pod)
+	if err != nil || r.Outgoing { // the label belongs to the pod that replaces it
+		return inPod{}, err
 	}
-	return inPod{}, err
+	kind, name := workloads.Of(pod)
+	switch label := replica.HaltedLabel(container, r.Number); kind {
+	case "Deployment":
+		return inLabel(s.Client.AppsV1().Deployments(pod.Namespace), name, label), nil
+	case "DaemonSet":
+		return inLabel(s.Client.AppsV1().DaemonSets(pod.Namespace), name, label), nil
+	case "Job":
+		return inLabel(s.Client.BatchV1().Jobs(pod.Namespace), name, label), nil
+	}
+	return inPod{}, nil
 }
 
-// inPod is the wanted state of a container whose pod has no successors. Its order is all that is stored.
+// inPod is the wanted state of a container whose pod has no workload, or already has a successor. Its order is all that is stored.
 type inPod struct{}
 
 func (inPod) agrees(context.Context, podoptions.Verb) (bool, error) { return true, nil }
@@ -83,19 +87,25 @@ func (h haltedLabel[T]) set(ctx context.Context, verb podoptions.Verb) error {
 	return err
 }
 
-// numberOf returns the replica number of a pod, also of one that an earlier version created without a number.
-func (s Server) numberOf(ctx context.Context, pod *v1.Pod) (int, error) {
-	if n := replica.Number(pod); n != 0 {
-		return n, nil
+// replicaOf returns the place of a pod among the pods of its workload.
+func (s Server) replicaOf(ctx context.Context, pod *v1.Pod) (replica.Replica, error) {
+	options := metav1.ListOptions{ResourceVersion: "0"} // this peer has just read the pod, so its copy is as new as that
+	if service, has := pod.Labels[compose.ServiceLabel]; has {
+		options.LabelSelector = compose.ServiceLabel + "=" + service
 	}
-	siblings, err := s.Client.CoreV1().Pods(pod.Namespace).List(ctx, metav1.ListOptions{LabelSelector: labels.Set(pod.Labels).String()})
+	list, err := s.Client.CoreV1().Pods(pod.Namespace).List(ctx, options)
 	if err != nil {
-		return 0, err
+		return replica.Replica{}, err
 	}
-	for _, r := range replica.Of(pointers.To(siblings.Items)) {
+	kind, name := workloads.Of(pod)
+	siblings := slices.DeleteFunc(pointers.To(list.Items), func(other *v1.Pod) bool {
+		otherKind, otherName := workloads.Of(other)
+		return otherKind != kind || otherName != name
+	})
+	for _, r := range replica.Of(siblings) {
 		if r.Pod.UID == pod.UID {
-			return r.Number, nil
+			return r, nil
 		}
 	}
-	return 1, nil
+	return replica.Replica{Pod: pod, Number: max(replica.Number(pod), 1)}, nil
 }

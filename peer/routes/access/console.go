@@ -18,6 +18,7 @@ func consoleRoutes() []route {
 		{"POST " + inNamespace + "daemonsets/{name}/undo", users, audited},
 
 		// Compose projects.
+		{"GET " + inNamespace + "compose/services", users, quiet},
 		{"POST " + inNamespace + "compose/{verb}", users, audited},
 		{"POST " + inNamespace + "sources", users, audited},
 		{"GET " + inNamespace + "stopped/{peer}/{uid}/{container}", users, quiet},

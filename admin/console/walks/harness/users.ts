@@ -15,7 +15,7 @@ export async function link(host = "h1"): Promise<string> {
 export async function token(namespace: string, role: string, kind = "ClusterRole"): Promise<string> {
   const accounts = `/api/v1/namespaces/${namespace}/serviceaccounts`;
   const { metadata: { name } } = await api<{ metadata: { name: string } }>("POST", accounts, {
-    metadata: { generateName: `${role}-` },
+    metadata: { generateName: `${role.replace(":", "-")}-` },
   });
   await api("POST", `/apis/rbac.authorization.k8s.io/v1/namespaces/${namespace}/rolebindings`, {
     metadata: { name },

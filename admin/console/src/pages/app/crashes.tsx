@@ -40,7 +40,7 @@ function useCrashes({ namespace = "" }: { namespace?: string }, query: Record<st
 }
 
 const reasons: Partial<Record<string, string>> = {
-  OOMKilled: "Out of memory", Unhealthy: "Failed its probe", StartError: "Could not start",
+  OOMKilled: "Out of memory", Unhealthy: "Failed its health check", StartError: "Could not start",
 };
 
 const reasonOf = ({ reason, exitCode }: Crash) => reasons[reason] ?? `Exit code ${exitCode}`;
@@ -72,7 +72,7 @@ const shownLines = 6;
 /** The last lines of a workload's newest crash, if it has one and the user may read logs. */
 export function LastCrash({ of }: { of: Reference }) {
   const logs = useRights(of.namespace ?? "").may("get", kinds.pods, { subresource: "log" });
-  const newest = useCrashes(of, logs ? { name: `${of.kind}/${of.name}` } : undefined, 10).value?.items?.[0];
+  const newest = useCrashes(of, logs ? { name: `${of.kind}/${of.name}` } : undefined, 60).value?.items?.[0];
   const log = useCrashes(of, newest && { name: newest.id, logs: "true" }, 3600).value?.items?.[0]?.log;
   if (!newest || !log) return null;
   return (

@@ -10,7 +10,8 @@ export interface Subject extends Application {
 }
 
 /** Whether it runs services of a Compose project. The pod of a `compose run` does not. */
-export const isService = (app: Subject) => !!projectOf(app) && !app.owner && ["Deployment", "DaemonSet", "Job"].includes(app.kind);
+export const isService = (app: Subject) =>
+  projectOf(app) === app.namespace && !app.owner && ["Deployment", "DaemonSet", "Job"].includes(app.kind);
 
 export const ownedBy = (object: Stored, { metadata }: Stored) =>
   object.metadata.ownerReferences?.some(({ uid }) => uid === metadata.uid) ?? false;

@@ -47,7 +47,7 @@ function Page({ app, rest: [asked, detail] }: { app: Subject; rest: string[] }) 
     { id: "overview", label: "Overview", body: <Overview app={app} /> },
     app.kind === "CronJob" && { id: "runs", label: "Runs", body: <Runs app={app} chosen={detail} /> },
     may("get", kinds.pods, { subresource: "log" }) && {
-      id: "logs", label: "Logs", body: <Logs pods={app.pods} name={app.name} />,
+      id: "logs", label: "Logs", body: <Logs key={detail} pods={app.pods} name={app.name} initial={{ container: detail ?? "" }} />,
     },
     { id: "settings", label: "Settings", body: <Settings app={app} /> },
     hasVersions(app) && { id: "versions", label: "Versions", body: <Versions app={app} chosen={Number(detail)} /> },

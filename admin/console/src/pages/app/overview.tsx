@@ -77,7 +77,7 @@ function Undoing({ app }: { app: Application }) {
   const undone = status?.outcome?.undone;
   if (!spec || spec.by?.startsWith("source ")) return null;
   if (!undone || undone.id !== spec.undo?.id) {
-    const restoring = status?.phase === "Restoring" && "The pods are stopped, and the volumes go back.";
+    const restoring = status?.phase === "Restoring" && "It is stopped, and its volumes go back.";
     return <Note tone="busy" title="The update is being undone">{restoring} <Prose text={status?.message ?? ""} /></Note>;
   }
   const trouble = undone.refused ?? undone.left?.join("\n");

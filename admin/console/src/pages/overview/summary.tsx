@@ -1,6 +1,7 @@
 // The top of the overview: whether everything would survive the loss of a machine, and four numbers.
 
 import { CircleCheck, ShieldAlert, ShieldCheck, TriangleAlert } from "lucide-preact";
+import { user } from "../../api/session";
 import { useVolumes, type Problem, type Status, type Survival } from "../../api/site";
 import { namespace } from "../../frame/place";
 import type { Application } from "../../model/applications";
@@ -35,7 +36,7 @@ export function Summary({ status, problems, applications }: Props) {
         <Share href="#/apps" label="Applications" some={healthy} all={active} are="healthy" short="warn" />
         <Share href="#/volumes" label="Volumes" some={copied} all={own} are="have a copy" short="warn" />
         <Figure href="#/problems" label="Problems" tone={problems && tone} value={problems?.length}
-          text={problems?.length ? "to look at" : "right now"} />
+          text={problems?.length ? "to look at" : user.value?.admin ? "right now" : "that you can see"} />
       </div>
     </section>
   );

@@ -43,7 +43,7 @@ const lasted = ({ since = "", ended }: Problem) => ((ended ? Date.parse(ended) :
 
 function Past({ namespace }: { namespace: string }) {
   const [filter, setFilter] = useState("");
-  const founded = useFounded(namespace);
+  const founded = useFounded(namespace), { caveat } = noProblems(namespace);
   return (
     <Card title="The last six weeks" flush actions={<Filter label="Filter past problems" value={filter} onValue={setFilter} />}>
       <Await live={useProblemHistory(namespace)}>
@@ -54,7 +54,7 @@ function Past({ namespace }: { namespace: string }) {
               <div class="card-body"><Weeks history={history} founded={founded} /></div>
               <Table label="Past problems" rowKey={(p) => `${p.id ?? p.what} ${p.since ?? ""}`}
                 rows={history.filter((p) => p.ended && matches(filter, p.what, p.story, p.id, severityOf(p))).reverse()}
-                empty={<Empty icon={History} title={filter ? "No past problem matches" : "No problem has come and gone"} />}
+                empty={<Empty icon={History} title={filter ? "No past problem matches" : "No problem has come and gone"}>{caveat}</Empty>}
                 columns={[
                   { title: "Problem", cell: (p) => <Prose text={p.story ?? (p.cause ? `As a result: ${p.what}` : p.what)} /> },
                   { title: "Severity", sort: severityOf, cell: (p) => <Badge tone={tones[severityOf(p)]}>{severityOf(p)}</Badge> },

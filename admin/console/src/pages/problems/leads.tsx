@@ -40,7 +40,7 @@ function Links({ object, see, project }: { object: Reference; see: Problem["see"
   const { namespace = "", name } = object, { may } = useRights(namespace);
   const tab = (part: string, text: string) =>
     <ButtonLink small href={`${linkTo(object) ?? ""}/${part}`} label={`${text}: ${name}`}>{text}</ButtonLink>;
-  const edits = (see === "image" || see === "logs") && may("create", kinds.deployments);
+  const edits = (see === "image" || see === "logs") && may("create", kinds.deployments) && may("list", kinds.secrets);
   const file = project && edits && (
     <ButtonLink small href={url`#/project/${namespace}/${project}/files`} label={`Open the Compose file: ${name}`}>Open the Compose file</ButtonLink>
   );

@@ -47,6 +47,7 @@ function Item({ problem, stories, follows }: { problem: Problem; stories: boolea
         <p class="problem-what"><Prose text={problem.what} /></p>
         {stories && problem.story && <p>{problem.story}</p>}
         {failing && stories && <LastCrash of={failing} />}
+        {hasButtons && <p class="soft">What to do: read its log, and correct its command, settings or health check in the Compose file.</p>}
         {problem.do && !hasButtons && <p class="soft">What to do: <Prose text={problem.do} /></p>}
       </div>
       <div class="row problem-actions"><Leads problem={problem} /><Cure problem={problem} /></div>

@@ -32,7 +32,7 @@ export const remedies: Record<CureAction, (target: Reference) => unknown> = {
 async function start({ namespace = "", kind, name }: Reference) {
   const names = (await read<Service[]>(routeOf(namespace))).filter((s) => s.kind === kind && s.workload === name).map((s) => s.name);
   if (names.length === 0) throw new Error(`The service ${name} has been removed.`);
-  await give("start", namespace, names.join(" + "), names);
+  await give("start", { namespace, name: names.join(" + "), services: names });
 }
 
 async function retry({ namespace = "", name }: Reference) {

@@ -85,6 +85,10 @@ function Undo({ workload, plain, data, revision, difference, close }: Props) {
   return (
     <Dialog title={`Undo the update of ${workload.name}`} onClose={close} action={{ label, run, danger: withData, disabled }}>
       {plan && <Effects plan={plan} namespace={workload.namespace ?? ""} />}
+      <p>
+        The containers are replaced, and lose the files outside their volumes. No Compose file or Source is changed, so
+        applying one brings its version back.
+      </p>
       {to !== undefined && difference(to)}
       {plain && data && !alike && (
         <p class="soft">

@@ -10,7 +10,7 @@ import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
 import { Menu } from "../../ui/menu";
 import { ask as askSource } from "../sources/request";
-import { give, isOffered } from "./orders";
+import { AlsoStarts, give, isOffered } from "./orders";
 import { isHalted } from "./services";
 import type { ProjectState } from "./state";
 import { begin } from "./work";
@@ -23,8 +23,12 @@ export function Actions({ project, edit }: { project: ProjectState; edit?: strin
   const unfinished = services.filter(({ state }) => state !== "completed");
   return (
     <>
-      {isOffered(project, unfinished, "start") && <Button icon={Play} onClick={() => give("start", namespace, name)}>Start</Button>}
-      {isOffered(project, services, "restart") && <Button icon={RotateCw} onClick={() => give("restart", namespace, name)}>Restart</Button>}
+      {isOffered(project, unfinished, "start") && (
+        <Button icon={Play} onClick={() => give("start", { namespace, name, expected: unfinished.map((s) => s.name) })}>Start</Button>
+      )}
+      {isOffered(project, services, "restart") && (
+        <Button icon={RotateCw} onClick={() => give("restart", { namespace, name })}>Restart</Button>
+      )}
       {source && syncs && (
         <Button icon={RefreshCw} onClick={() => { askToSync(source, project.workloads.value ?? [], name); }}>Sync now</Button>
       )}
@@ -33,7 +37,7 @@ export function Actions({ project, edit }: { project: ProjectState; edit?: strin
       )}
       {edit && <ButtonLink look="primary" icon={Pencil} href={edit}>Edit</ButtonLink>}
       <Menu label="More actions" items={[
-        isOffered(project, services, "stop") && { label: "Stop", icon: Square, run: () => give("stop", namespace, name) },
+        isOffered(project, services, "stop") && { label: "Stop", icon: Square, run: () => give("stop", { namespace, name }) },
         deletes && services.length > 0 && { label: "Take down", icon: CircleOff, run: () => { askToTakeDown(project); } },
         deletes && rights.may("delete", kinds.claims) && {
           label: "Delete", icon: Trash2, danger: true, run: () => { askToDelete(project); },
@@ -63,14 +67,14 @@ function askToSync(source: { namespace: string; name: string }, services: Applic
 }
 
 function askToUpdate({ namespace, name, services }: ProjectState) {
-  const halted = services.value?.filter(isHalted).map((service) => service.name) ?? [];
+  const resting = (services.value ?? []).filter((s) => isHalted(s) || (s.verbs?.includes("start") && !(s.kind === "Job" && s.state === "completed")));
   confirmThen({
     title: `Update ${name}?`, action: "Pull and update", run: () => { begin(namespace, name, "update"); },
     body: (
       <>
         <p>This pulls the newest image of each tag, and applies the stored Compose file. Changes made outside the file are set back.</p>
         <p>A service with a new image gets new containers, and loses the files outside its volumes. Volumes keep their data.</p>
-        {halted.length > 0 && <p><strong>This also starts what does not run now: {halted.join(", ")}.</strong></p>}
+        <AlsoStarts services={resting.map((service) => service.name)} />
       </>
     ),
   });

@@ -9,11 +9,12 @@ import type { Application } from "../../model/applications";
 import { byText } from "../../model/format";
 import { aliasOf } from "../../model/volumes";
 import { ButtonLink } from "../../ui/button";
-import { AddressLink, Ago, StateMark } from "../../ui/marks";
+import { AddressLink, Ago } from "../../ui/marks";
 import { Await, Empty } from "../../ui/notes";
 import { Card, Facts } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
 import { concerns } from "../app/family";
+import { StateCell } from "../app/pods";
 import { ProblemCard } from "../problems/list";
 import { OrderButtons } from "./orders";
 import { runsIn, stateOf, type Service } from "./services";
@@ -44,11 +45,13 @@ const distinct = ({ containers = [] }: Service, field: "image" | "peer") =>
 function Services({ project, services, empty }: { project: ProjectState; services: Service[]; empty: ComponentChildren }) {
   const logs = project.rights.may("get", kinds.pods, { subresource: "log" });
   const pageOf = ({ kind, workload }: Service) => url`#/app/${project.namespace}/${kind}/${workload}`;
+  const shares = (s: Service) => services.some((other) => other !== s && pageOf(other) === pageOf(s));
+  const logsOf = (s: Service) => `${pageOf(s)}/logs${shares(s) ? url`/${s.containers?.[0]?.container ?? ""}` : ""}`;
   const workloadOf = (service: Service) => project.workloads.value?.find((workload) => runsIn(workload)(service));
   return (
     <Table label="Services" rows={services} rowKey={(s) => `${pageOf(s)} ${s.name}`} empty={empty} columns={[
       { title: "Service", cell: (s) => <Name href={pageOf(s)} sub={distinct(s, "image")}>{s.name}</Name> },
-      { title: "State", cell: (s) => <StateMark state={stateOf(s)} /> },
+      { title: "State", cell: (s) => <StateCell state={stateOf(s)} /> },
       {
         title: "Running", minor: true,
         cell: ({ containers = [] }) => <span class="number">{containers.filter(({ runs }) => runs).length} of {containers.length}</span>,
@@ -60,7 +63,7 @@ function Services({ project, services, empty }: { project: ProjectState; service
         cell: (s) => (
           <>
             <OrderButtons small project={project} services={[s]} />
-            {logs && <ButtonLink small look="quiet" icon={ScrollText} label={`Logs of ${s.name}`} href={`${pageOf(s)}/logs`}>Logs</ButtonLink>}
+            {logs && <ButtonLink small look="quiet" icon={ScrollText} label={`Logs of ${s.name}`} href={logsOf(s)}>Logs</ButtonLink>}
           </>
         ),
       },

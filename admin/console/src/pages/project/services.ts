@@ -54,11 +54,17 @@ export interface Service {
 
 export const routeOf = (namespace: string) => url`/rookery/v1/namespaces/${namespace}/compose/services`;
 
+/** The milliseconds in which a burst of changes ends. */
+const settling = 200;
+
 /** The list cannot be watched, so it is read again whenever an object of the namespace changes. */
 export function useServices(namespace: string) {
   const path = routeOf(namespace), objects = useApplications(namespace).value;
-  useEffect(() => { refreshPath(path); }, [path, objects]);
-  return usePoll<Service[]>(path, 10);
+  useEffect(() => {
+    const timer = setTimeout(() => { if (!document.hidden) refreshPath(path); }, settling);
+    return () => { clearTimeout(timer); };
+  }, [path, objects]);
+  return usePoll<Service[]>(path);
 }
 
 export const runsIn = (app: Pick<Application, "kind" | "name">) => (service: Service) =>

@@ -105,9 +105,8 @@ export function begin(namespace: string, name: string, verb: Verb, { draft, serv
     if (works.value.get(namespace) !== work) return;
     note(namespace, ended);
     const good = ended.failure === undefined && !isRefused(ended.outcome) && !ended.outcome?.notStarted;
-    const shown = [url`#/project/${namespace}/`, url`#/app/${namespace}/`].some((page) => location.hash.startsWith(page));
     if (good) toast(`${subject} ${verbs[verb].done}.`);
-    else if (!shown) toast(`${subject} needs a look: see its page.`, "bad");
+    else if (!location.hash.startsWith(url`#/project/${namespace}/`)) toast(`${subject} needs a look: see its page.`, "bad");
   };
   note(namespace, work);
   ask(namespace, verb, draft ? bodyOf(draft) : { services }).then(
