@@ -12,12 +12,19 @@ import (
 	"github.com/rundigitalplatform/rookery/test/lab/ledger"
 )
 
-// wiki numbers the lines of a file in a live folder, and has a single file too.
+// wiki numbers the lines of a file in a live folder, and has a single file too. Like Immich's Postgres, it exits if PGDATA is
+// on FUSE and IGNORE_DATABASE_FSTYPE is not set.
 const wiki = `name: wiki
 services:
   app:
     image: localhost/busybox:1
-    command: [sh, -c, 'touch /data/lines; i=$$(wc -l </data/lines); while sleep 0.5; do echo $$((i+=1)) >>/data/lines; done']
+    environment: {PGDATA: /data}
+    command:
+    - sh
+    - -c
+    - |
+      [ "$$(stat -f -c %t $$PGDATA)" != 65735546 ] || [ "$$IGNORE_DATABASE_FSTYPE" = true ] || exit 1
+      touch /data/lines; i=$$(wc -l </data/lines); while sleep 0.5; do echo $$((i+=1)) >>/data/lines; done
     stop_grace_period: 1s
     volumes: ['./data:/data', './motto:/motto']
 `
@@ -43,6 +50,10 @@ func TestUpdateWithFoldersPoolsAndUsers(t *testing.T) {
 		h.hasRights(t, session)
 		h.hasRights(t, h.signIn(t, name))
 	}
+
+	h.sh(t, "rookery compose stop; rookery compose start") // the folder becomes synchronous, and so is on FUSE
+	h.isLive(t, "synchronous")
+	labtest.HasData(t, h.sh(t, "rookery compose exec -T app stat -f -c %t /data"), "65735546")
 
 	h.sh(t, "rookery users grant bob --role edit -n shop")
 	h.hasRights(t, h.signIn(t, "h1"))
