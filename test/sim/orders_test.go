@@ -265,29 +265,29 @@ func TestAContainerFollowsItsWantedState(t *testing.T) {
 
 // During an update two pods have one number. An order is for one of them.
 func TestStoppingOneVersionLeavesTheOtherRunning(t *testing.T) {
-	for stopped := range 2 {
-		Run(t, 1, func(s *Site) {
-			p := s.Peers[0]
-			apply := func(version int) {
-				manifest := strings.Replace(composed(Web(web, 1, version), "web"), "strategy: {type: Recreate}", "minReadySeconds: 300", 1)
-				s.Must(p.Apply("web", manifest))
-			}
-			apply(1)
-			old := unit{web, 1}.pod(s, "start")
-			apply(2)
+	Run(t, 1, func(s *Site) {
+		p := s.Peers[0]
+		apply := func(version int) {
+			manifest := strings.Replace(composed(Web(web, 1, version), "web"), "strategy: {type: Recreate}", "minReadySeconds: 500", 1)
+			s.Must(p.Apply("web", manifest))
 			time.Sleep(20 * time.Second)
-			pods, err := p.Pods(web)
-			s.Must(err)
-			if len(pods) != 2 {
-				s.Fatalf("the update has %d pods, want 2", len(pods))
-			} else if pods[1].UID == old.UID {
-				slices.Reverse(pods)
-			}
-			s.Must(p.Order("stop", pods[stopped].Name))
+		}
+		apply(1)
+		time.Sleep(500 * time.Second)
+		apply(2)
+		pods, err := p.Pods(web)
+		s.Must(err)
+		if len(pods) != 2 {
+			s.Fatalf("the update has %d pods, want 2", len(pods))
+		}
+		for i, pod := range pods {
+			s.Must(p.Order("stop", pod.Name))
 			time.Sleep(time.Minute)
-			if running := p.Containers(web); len(running) != 1 || running[0].Pod != pods[1-stopped].Name {
-				s.Fatalf("%d containers run after the stop of %s, want that of %s", len(running), pods[stopped].Name, pods[1-stopped].Name)
+			if running := p.Containers(web); len(running) != 1 || running[0].Pod != pods[1-i].Name {
+				s.Fatalf("%d containers run after the stop of %s, want that of %s", len(running), pod.Name, pods[1-i].Name)
 			}
-		})
-	}
+			s.Must(p.Order("start", pod.Name))
+			time.Sleep(20 * time.Second)
+		}
+	})
 }
