@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,8 +62,19 @@ func reserveOf(machine system.System, dir string, settings eviction.Settings) (i
 // stateReserve is more than a peer needs free on the disk of its state, to lead and to vote.
 const stateReserve = 192 << 20
 
-// reserve is [reserveOf], but at least [stateReserve] on the disk of the data directory.
+// journalShare caps the tenth of a disk that volumes leave to the journals of replicas. A journal lies beside its pool's image,
+// and the image reserves up to all that volumes may take, however little data it has.
+const journalShare = 256 << 20
+
+// reserve is how much of a directory's disk volumes leave free: [Volumes.floor], and the share of journals.
 func (v *Volumes) reserve(dir string) (int64, error) {
+	floor, err := v.floor(dir)
+	disk, unread := v.cfg.System.Space(dir)
+	return floor + min(disk.Size/10, journalShare), cmp.Or(err, unread)
+}
+
+// floor is how much journals leave free too: [reserveOf], but at least [stateReserve] on the disk of the data directory.
+func (v *Volumes) floor(dir string) (int64, error) {
 	reserve, err := reserveOf(v.cfg.System, dir, v.cfg.Eviction)
 	if err != nil {
 		return 0, err
@@ -84,17 +96,32 @@ func (v *Volumes) Room() (map[string]int64, error) {
 	return map[string]int64{volume.KindReplicated: replicated, volume.KindLocal: local}, errors.Join(err, localErr)
 }
 
-// roomOf is how many bytes more of replicated volumes there is room for, whether the machine has had any or not.
-func (v *Volumes) roomOf(dir string) (int64, error) {
+// existing returns a directory, or the nearest one above it that exists. The data directory does.
+func existing(dir string) (string, error) {
 	for {
-		_, err := os.Stat(dir)
-		if err == nil {
-			break
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+			return dir, err
 		}
-		if !errors.Is(err, fs.ErrNotExist) {
-			return 0, err
-		}
-		dir = filepath.Dir(dir) // the data directory is there
+		dir = filepath.Dir(dir)
+	}
+}
+
+// journalRoom returns how many more bytes the journals in a directory may take.
+func (v *Volumes) journalRoom(dir string) (int64, error) {
+	dir, err := existing(dir)
+	if err != nil {
+		return 0, err
+	}
+	floor, err := v.floor(dir)
+	disk, unread := v.cfg.System.Space(dir)
+	return max(disk.Free-floor, 0), cmp.Or(err, unread)
+}
+
+// roomOf returns how many more bytes the volumes in a directory may take, whether the machine has had any or not.
+func (v *Volumes) roomOf(dir string) (int64, error) {
+	dir, err := existing(dir)
+	if err != nil {
+		return 0, err
 	}
 	reserve, err := v.reserve(dir)
 	if err != nil {

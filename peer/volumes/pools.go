@@ -43,7 +43,7 @@ func newPooling(v *Volumes) (p *pooling, err error) {
 	p = &pooling{v: v}
 	p.telling, p.mover = newLoop(v.log, "the cluster is not told of this peer's pools", p.tell), newMover(p)
 	p.Set, err = pools.New(pools.Config{
-		Dir: v.cfg.Dir, Open: v.openReplicated, Room: v.roomOf, Wanted: p.wanted, Log: v.log,
+		Dir: v.cfg.Dir, Open: v.openReplicated, Room: v.roomOf, JournalRoom: v.journalRoom, Wanted: p.wanted, Log: v.log,
 		Freeze: func(ctx context.Context, name string) (func() error, bool, error) {
 			return v.Files.Guard(v.freeze)(ctx, name)
 		},

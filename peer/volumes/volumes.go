@@ -233,11 +233,12 @@ func (v *Volumes) newCopier(kept snapshots.Interface) *copies.Copier {
 		Users:  v.claimUsers, Unleased: v.cfg.Unleased, Peers: v.cfg.Peers, Do: v.send, Limit: v.cfg.CopyLimit,
 		Exposed: func() (all, occupied []string) { return v.Binder.Exposed() }, Gate: v.cfg.Gate, PathsChanged: v.cfg.PathsChanged,
 
-		Store:     func() (volume.Snapshotter, error) { return v.pools.Replicated() },
-		Used:      v.pools.Used,
-		Room:      func() (int64, error) { return v.roomOf(replicated) },
-		LocalRoom: func() (int64, error) { return v.roomOf(filepath.Join(v.cfg.Dir, "local")) },
-		Events:    v.recorder(),
+		Store:       func() (volume.Snapshotter, error) { return v.pools.Replicated() },
+		Used:        v.pools.Used,
+		Room:        func() (int64, error) { return v.roomOf(replicated) },
+		LocalRoom:   func() (int64, error) { return v.roomOf(filepath.Join(v.cfg.Dir, "local")) },
+		JournalRoom: v.journalRoom,
+		Events:      v.recorder(),
 	})
 }
 

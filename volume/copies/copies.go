@@ -71,6 +71,8 @@ type Config struct {
 	// Local has the volumes of the kind local, whose data is kept too when they are deleted. LocalRoom is as Room for them.
 	Local     volume.Store
 	LocalRoom func() (int64, error)
+	// JournalRoom returns the free bytes for the journals in a directory of the default pool. nil: there is no limit.
+	JournalRoom func(dir string) (int64, error)
 	// Ledger is the file that says what the data of each volume is; "": one in Dir.
 	Ledger string
 	// Freeze freezes the pods that use a volume, for a [Copier.Capture] with other peers. nil: there is none.

@@ -49,10 +49,10 @@ func (d *journalDirs) room(dir string) (int64, error) {
 	switch {
 	case dir != d.ofDefaultPool():
 		return d.cfg.Pools.JournalRoom(dir)
-	case d.cfg.LocalRoom == nil:
+	case d.cfg.JournalRoom == nil:
 		return math.MaxInt64, nil
 	}
-	return d.cfg.LocalRoom()
+	return d.cfg.JournalRoom(dir)
 }
 
 // attach gives a store the directories of the usable pools, and ends the sessions that belong in another directory by now.

@@ -36,7 +36,7 @@ func (s *Set) JournalRoom(dir string) (int64, error) {
 			if err := d.usable(); err != nil {
 				return 0, err
 			}
-			return s.cfg.Room(filepath.Join(d.dir, "local"))
+			return s.cfg.JournalRoom(dir)
 		}
 	}
 	return 0, fmt.Errorf("the pool with %s was removed", dir)

@@ -40,6 +40,8 @@ type Config struct {
 	Dir  string                          // of the default pool
 	Open func(dir string) (Store, error) // makes the store if there is none
 	Room func(dir string) (int64, error) // for a store's directory, which need not exist
+	// JournalRoom is as Room, for a directory of journals.
+	JournalRoom func(dir string) (int64, error)
 	// Wanted is the pool that some data asks for; "": none. must: it is that of a PersistentVolume.
 	Wanted func(name string) (pool string, must bool)
 	Freeze shelf.Freeze

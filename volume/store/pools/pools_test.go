@@ -55,7 +55,7 @@ func (p *peer) start() {
 	p.stop()
 	set, err := New(Config{
 		Dir: p.path("data"), Freeze: p.pod.Freeze, Changed: func() {}, Log: slog.New(slog.DiscardHandler),
-		Room: func(string) (int64, error) { return 1 << 20, nil },
+		Room: func(string) (int64, error) { return 1 << 20, nil }, JournalRoom: func(string) (int64, error) { return 1 << 20, nil },
 		Open: func(dir string) (Store, error) {
 			store, err := plain.Open(plain.Config{Dir: dir, Freeze: p.pod.Freeze})
 			return &stepping{store, p}, err
