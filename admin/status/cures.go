@@ -90,7 +90,9 @@ func failedJobCure(job *batchv1.Job) adminwire.Cure {
 }
 
 // startCure is the cure of a Compose service that has ended. The container keeps its files.
-func startCure() adminwire.Cure { return adminwire.Cure{Action: adminwire.CureStart, Label: "Start again"} }
+func startCure() adminwire.Cure {
+	return adminwire.Cure{Action: adminwire.CureStart, Label: "Start again"}
+}
 
 func runNow() adminwire.Cure { return adminwire.Cure{Action: adminwire.CureRun, Label: "Run now"} }
 
