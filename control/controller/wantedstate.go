@@ -25,8 +25,8 @@ func isNumbered(obj any) bool {
 	return is && replica.Number(pod) != 0 && pod.DeletionTimestamp == nil && !podutil.IsPodTerminal(pod)
 }
 
-// orderRepairer gives a container the order that its [replica.HaltedLabel] asks for. The API server does that when it
-// changes the label, and with the user's timeout. So the repairer acts only if the order is still missing a tick later.
+// orderRepairer gives a container the order that its [replica.HaltedLabel] asks for. The API server normally writes
+// that order, which has the user's timeout, so the repairer waits one tick before it writes a missing order.
 type orderRepairer struct {
 	*env
 	writer  kubernetes.Interface

@@ -83,7 +83,7 @@ func listServices(ctx context.Context, api kubernetes.Interface, namespace strin
 	return all, nil
 }
 
-// project has the objects from which the containers of a Compose project are derived.
+// project holds the objects from which the containers of a Compose project are derived.
 type project struct {
 	name      string
 	workloads []metav1.Object

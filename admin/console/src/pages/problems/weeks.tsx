@@ -13,7 +13,8 @@ export function Weeks({ history, founded }: { history: readonly Problem[]; found
   const all = days(history, kept, new Date(peerTime()));
   const troubled = all.filter((day) => day.problems.length > 0).length;
   const first = founded ? new Date(founded).setHours(0, 0, 0, 0) : 0;
-  const summary = troubled ? `${count(history.length, "problem")} on ${count(troubled, "day")}` : user.value?.admin ? "No problems" : "No problems that you can see";
+  const none = user.value?.admin ? "No problems" : "No problems that you can see";
+  const summary = troubled ? `${count(history.length, "problem")} on ${count(troubled, "day")}` : none;
   return (
     <div class="weeks">
       <div class="weeks-bars" role="img" aria-label={`${summary} in the last six weeks`}>
